@@ -33,9 +33,9 @@ func saveSegments(t *testing.T, location string, revision int64) error {
 	if err != nil || w == nil {
 		return err
 	}
-	b := must.Get(w.NewBase())
+	b := must.In(t).Get(w.NewBase())
 	defer b.Abandon()
-	return errors.Join(b.AddEncoded(must.Get(proto.Marshal(&kvpb.BackupPage{Revision: revision}))), b.Finish(), w.Close())
+	return errors.Join(b.AddEncoded(must.In(t).Get(proto.Marshal(&kvpb.BackupPage{Revision: revision}))), b.Finish(), w.Close())
 }
 
 func lastRevision(t *testing.T, location string) (revision int64, err error) {

@@ -40,9 +40,9 @@ func appendPut(w *segments.Writer, revision int64) error {
 // addChain writes a base, and a segment with the next revision.
 func addChain(t *testing.T, w *segments.Writer, revision int64) {
 	t.Helper()
-	b := must.Get(w.NewBase())
+	b := must.In(t).Get(w.NewBase())
 	defer b.Abandon()
-	must.OK(t, errors.Join(b.AddEncoded(must.Get(proto.Marshal(pageAt(revision)))), b.Finish(), appendPut(w, revision+1)))
+	must.OK(t, errors.Join(b.AddEncoded(must.In(t).Get(proto.Marshal(pageAt(revision)))), b.Finish(), appendPut(w, revision+1)))
 }
 
 // restoredRevision reads a backup up to a revision, or to its end for 0.
@@ -70,10 +70,10 @@ func restoredRevision(t *testing.T, location string, until int64) (revision int6
 
 // listed returns the ranges of a backup as text.
 func listed(t *testing.T, location string) string {
-	s := must.Get(Open(t.Context(), location, nil))
+	s := must.In(t).Get(Open(t.Context(), location, nil))
 	defer s.Close()
 	var all []string
-	for _, r := range must.Get(s.List()) {
+	for _, r := range must.In(t).Get(s.List()) {
 		if r.Unreadable != "" {
 			all = append(all, "unreadable")
 		} else {
@@ -94,7 +94,7 @@ func TestEveryProvider(t *testing.T) {
 		t.Run(rule.Name, func(t *testing.T) {
 			s3test.Use(t).Enforce(rule)
 			single := "s3://" + s3test.Bucket + "/" + s3test.Prefix + "monday.backup"
-			f := must.Get(Create(t.Context(), single, nil))
+			f := must.In(t).Get(Create(t.Context(), single, nil))
 			defer f.Abandon()
 			for range 17 { // more than one part
 				must.OK(t, f.Add(large))
@@ -109,10 +109,10 @@ func TestEveryProvider(t *testing.T) {
 
 			var log bytes.Buffer
 			o := segments.Options{Every: time.Second, Log: slog.New(slog.NewTextHandler(&log, nil))}
-			w := must.Get(OpenSegments(t.Context(), continuous, o))
+			w := must.In(t).Get(OpenSegments(t.Context(), continuous, o))
 			addChain(t, w, 10)
 			must.OK(t, w.Close())
-			w = must.Get(OpenSegments(t.Context(), continuous, o))
+			w = must.In(t).Get(OpenSegments(t.Context(), continuous, o))
 			must.OK(t, appendPut(w, 12))
 			addChain(t, w, 12)
 			w.Prune(1)
@@ -142,7 +142,7 @@ func TestTwoWritersCannotFork(t *testing.T) {
 		t.Run(rule.Name, func(t *testing.T) {
 			s3test.Use(t).Enforce(rule)
 			must.OK(t, saveSegments(t, continuous, 10))
-			first, second := must.Get(OpenSegments(t.Context(), continuous, options)), must.Get(OpenSegments(t.Context(), continuous, options))
+			first, second := must.In(t).Get(OpenSegments(t.Context(), continuous, options)), must.In(t).Get(OpenSegments(t.Context(), continuous, options))
 			must.OK(t, appendPut(first, 11))
 			if err := errors.Join(second.Append(pageAt(10)), second.Flush()); !errors.Is(err, objstore.ErrLocked) {
 				t.Errorf("the second writer: %v", err)
@@ -165,7 +165,7 @@ func TestOlderChainsMayBeUnreadable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := s3test.Use(t)
-			w := must.Get(OpenSegments(t.Context(), continuous, options))
+			w := must.In(t).Get(OpenSegments(t.Context(), continuous, options))
 			for _, revision := range []int64{10, 20, 30} {
 				addChain(t, w, revision)
 			}
@@ -179,7 +179,7 @@ func TestOlderChainsMayBeUnreadable(t *testing.T) {
 				fault(w, r, next)
 			})
 
-			w = must.Get(OpenSegments(t.Context(), continuous, options))
+			w = must.In(t).Get(OpenSegments(t.Context(), continuous, options))
 			must.OK(t, appendPut(w, 32))
 			for until, want := range map[int64]int64{0: 32, 31: 31} {
 				if revision, err := restoredRevision(t, continuous, until); revision != want || err != nil {
@@ -205,38 +205,38 @@ func TestOlderChainsMayBeUnreadable(t *testing.T) {
 // By default, lifecycle rules at AWS archive no small objects, so the segments stay readable.
 func TestArchivedBaseIsNoticed(t *testing.T) {
 	server := s3test.Use(t)
-	w := must.Get(OpenSegments(t.Context(), continuous, options))
+	w := must.In(t).Get(OpenSegments(t.Context(), continuous, options))
 	addChain(t, w, 10)
 	must.OK(t, w.Close())
 	server.Inject(s3test.Archive(func(key string) bool { return path.Ext(key) == ".snapshot" }))
-	w = must.Get(OpenSegments(t.Context(), continuous, options))
+	w = must.In(t).Get(OpenSegments(t.Context(), continuous, options))
 	if got := listed(t, continuous); !strings.Contains(got, "unreadable") || !w.NeedsBase() {
 		t.Errorf("listed %s; NeedsBase is %v", got, w.NeedsBase())
 	}
 }
 
 func TestEncryptionIsReported(t *testing.T) {
-	key := must.Get(age.GenerateX25519Identity())
+	key := must.In(t).Get(age.GenerateX25519Identity())
 	keyFile := must.TempFile(t, "key", key.String())
 	s3test.Use(t)
 	for name, to := range map[string]encryption.Recipients{"plain": nil, "encrypted": {key.Recipient()}} {
 		single, chain := "s3://backups/"+name+".backup", "s3://backups/"+name
-		f := must.Get(Create(t.Context(), single, to))
+		f := must.In(t).Get(Create(t.Context(), single, to))
 		must.OK(t, errors.Join(f.Add(pageAt(1)), f.Finish()))
 		f.Abandon()
 		o := options
 		o.Recipients = to
-		w := must.Get(OpenSegments(t.Context(), chain, o))
+		w := must.In(t).Get(OpenSegments(t.Context(), chain, o))
 		addChain(t, w, 1)
 		must.OK(t, w.Close())
 		for _, location := range []string{single, chain} {
-			s := must.Get(Open(t.Context(), location, []string{keyFile}))
-			if got := must.Get(s.List())[0].Encrypted; got != (to != nil) {
+			s := must.In(t).Get(Open(t.Context(), location, []string{keyFile}))
+			if got := must.In(t).Get(s.List())[0].Encrypted; got != (to != nil) {
 				t.Errorf("%s is listed as encrypted: %v", location, got)
 			}
 			s.Close()
-			s = must.Get(Open(t.Context(), location, []string{keyFile}))
-			must.Get(s.Verify(nil))
+			s = must.In(t).Get(Open(t.Context(), location, []string{keyFile}))
+			must.In(t).Get(s.Verify(nil))
 			if s.IdentityUnused() != (to == nil) {
 				t.Errorf("%s: IdentityUnused is %v", location, s.IdentityUnused())
 			}

@@ -28,12 +28,12 @@ func TestDeltaLists(t *testing.T) {
 	list := func(number, base int64, reason int) []byte {
 		l := &x509.RevocationList{Number: big.NewInt(number), NextUpdate: time.Now().Add(time.Hour)}
 		if base > 0 {
-			l.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 27}, Critical: true, Value: must.Get(asn1.Marshal(base))}}
+			l.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 27}, Critical: true, Value: must.In(t).Get(asn1.Marshal(base))}}
 		}
 		if reason != none {
 			l.RevokedCertificateEntries = []x509.RevocationListEntry{{SerialNumber: user.Leaf.SerialNumber, RevocationTime: time.Now(), ReasonCode: reason}}
 		}
-		der := must.Get(x509.CreateRevocationList(rand.Reader, l, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
+		der := must.In(t).Get(x509.CreateRevocationList(rand.Reader, l, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
 		return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
 	}
 	type file [][]byte

@@ -29,12 +29,12 @@ func TestHistoriesOfLists(t *testing.T) {
 	list := func(number, base int64, reason int, extensions ...pkix.Extension) []byte {
 		l := &x509.RevocationList{Number: big.NewInt(number), NextUpdate: time.Now().Add(time.Hour), ExtraExtensions: extensions}
 		if base > 0 {
-			l.ExtraExtensions = append(l.ExtraExtensions, pkix.Extension{Id: []int{2, 5, 29, 27}, Critical: true, Value: must.Get(asn1.Marshal(base))})
+			l.ExtraExtensions = append(l.ExtraExtensions, pkix.Extension{Id: []int{2, 5, 29, 27}, Critical: true, Value: must.In(t).Get(asn1.Marshal(base))})
 		}
 		if reason != none {
 			l.RevokedCertificateEntries = []x509.RevocationListEntry{{SerialNumber: big.NewInt(3), RevocationTime: time.Now(), ReasonCode: reason}}
 		}
-		der := must.Get(x509.CreateRevocationList(rand.Reader, l, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
+		der := must.In(t).Get(x509.CreateRevocationList(rand.Reader, l, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
 		return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
 	}
 	users := pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x81, 1, 0xff}}
@@ -89,7 +89,7 @@ func TestUnreadableSavedListsAreRefused(t *testing.T) {
 	files := issue(t, ca, certs.Node, "node-1")
 	list := revocationList(t, ca)
 	files.CRL = temp(t, list)
-	flipped := must.Get(certs.ReadCRL(files.CRL))[0].Raw
+	flipped := must.In(t).Get(certs.ReadCRL(files.CRL))[0].Raw
 	flipped[len(flipped)-1] ^= 1
 	for name, content := range map[string][]byte{"empty": {}, "truncated": list[:len(list)/2], "a changed bit": flipped} {
 		saved := temp(t, content)
@@ -127,7 +127,7 @@ func TestLargeListIsRestored(t *testing.T) {
 		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: big.NewInt(3), RevocationTime: time.Now()}},
 		ExtraExtensions:           []pkix.Extension{{Id: []int{2, 999, 1}, Value: make([]byte, 48<<20)}},
 	}
-	files.CRL = temp(t, must.Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer))))
+	files.CRL = temp(t, must.In(t).Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer))))
 	saved := filepath.Join(t.TempDir(), "saved")
 	s, _ := load(t, files)
 	must.OK(t, s.SaveRevocations(saved))

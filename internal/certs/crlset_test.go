@@ -26,7 +26,7 @@ func TestRevocationDoesNotGoBackwards(t *testing.T) {
 	}
 	empty := func(number int64, next time.Time) []byte {
 		list := &x509.RevocationList{Number: big.NewInt(number), NextUpdate: next}
-		return must.Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
+		return must.In(t).Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
 	}
 	older, current := revoke(), revoke("bad")
 	for name, c := range map[string]struct {

@@ -31,7 +31,7 @@ type dated struct {
 
 // newDated returns a certificate that is valid between two days from now. Without an issuer it is a CA.
 func newDated(name string, issuer *dated, from, to int) *dated {
-	d := &dated{key: must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))}
+	d := &dated{key: must.OrPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))}
 	d.cert = &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: inDays(from), NotAfter: inDays(to)}
 	if issuer == nil {
 		d.cert.IsCA, d.cert.BasicConstraintsValid, d.cert.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
@@ -39,7 +39,7 @@ func newDated(name string, issuer *dated, from, to int) *dated {
 	} else {
 		d.cert.DNSNames, d.cert.ExtKeyUsage = []string{certs.NodeName}, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}
 	}
-	d.cert = must.Get(x509.ParseCertificate(must.Get(x509.CreateCertificate(rand.Reader, d.cert, issuer.cert, d.key.Public(), issuer.key))))
+	d.cert = must.OrPanic(x509.ParseCertificate(must.OrPanic(x509.CreateCertificate(rand.Reader, d.cert, issuer.cert, d.key.Public(), issuer.key))))
 	return d
 }
 
@@ -48,7 +48,7 @@ func (d *dated) certPEM() []byte {
 }
 
 func (d *dated) keyPEM() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must.Get(x509.MarshalPKCS8PrivateKey(d.key))})
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must.OrPanic(x509.MarshalPKCS8PrivateKey(d.key))})
 }
 
 // list returns a revocation list whose next update is due at a time.
@@ -57,7 +57,7 @@ func (d *dated) list(due time.Time, revoked ...*dated) []byte {
 	for _, r := range revoked {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: r.cert.SerialNumber, RevocationTime: time.Now()})
 	}
-	return inPEM(must.Get(x509.CreateRevocationList(rand.Reader, list, d.cert, d.key)))
+	return inPEM(must.OrPanic(x509.CreateRevocationList(rand.Reader, list, d.cert, d.key)))
 }
 
 // The files of a node that is between two CA rotations. On each day, one more of their dates has passed.

@@ -13,7 +13,7 @@ import (
 // intermediate returns a CA that another has signed.
 func intermediate(name string, issuer *dated, days int) *dated {
 	d := newDated(name, nil, -1, days)
-	d.cert = must.Get(x509.ParseCertificate(must.Get(x509.CreateCertificate(rand.Reader, d.cert, issuer.cert, d.key.Public(), issuer.key))))
+	d.cert = must.OrPanic(x509.ParseCertificate(must.OrPanic(x509.CreateCertificate(rand.Reader, d.cert, issuer.cert, d.key.Public(), issuer.key))))
 	return d
 }
 

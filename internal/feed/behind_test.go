@@ -40,7 +40,7 @@ func (b *backlog) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats
 	}
 	largepage.Withhold(page, poll, m.Header)
 	wait.Sleep(ctx, roundTrip)
-	return &nats.Msg{Data: must.Get(proto.Marshal(page))}, ctx.Err()
+	return &nats.Msg{Data: must.OrPanic(proto.Marshal(page))}, ctx.Err()
 }
 
 // One writer adds up to one event per round trip, so a follower needs clearly fewer polls than events.
@@ -53,7 +53,7 @@ func TestCatchesUpBehindLargeValues(t *testing.T) {
 				f := NewFollower(b, Public, End(1), nil)
 				f.PrevKV, f.narrowUntil = true, time.Now().Add(narrow)
 				for got := 0; got < events; {
-					got += len(must.Get(f.next(t.Context())).Events)
+					got += len(must.In(t).Get(f.next(t.Context())).Events)
 				}
 				if b.polls.Load() > events*2/3 {
 					t.Errorf("%d polls for %d events", b.polls.Load(), events)
@@ -62,7 +62,7 @@ func TestCatchesUpBehindLargeValues(t *testing.T) {
 					t.Error("the leader did not hear of the follower's progress")
 				}
 				before := b.firstPolls.Load()
-				if must.Get(f.next(t.Context())); b.firstPolls.Load() == before {
+				if must.In(t).Get(f.next(t.Context())); b.firstPolls.Load() == before {
 					t.Error("after catching up, the follower does not ask the leader")
 				}
 			})

@@ -40,7 +40,7 @@ func (l *narrowLink) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*n
 		wait.Sleep(ctx, time.Duration(poll.WaitMillis)*time.Millisecond)
 		page = &kvpb.FeedResponse{Revision: l.ownRevision, Through: poll.After}
 	}
-	return &nats.Msg{Data: must.Get(proto.Marshal(page))}, ctx.Err()
+	return &nats.Msg{Data: must.OrPanic(proto.Marshal(page))}, ctx.Err()
 }
 
 func TestLargePagesAvoidANarrowLink(t *testing.T) {
@@ -49,7 +49,7 @@ func TestLargePagesAvoidANarrowLink(t *testing.T) {
 		f := NewFollower(link, Public, End(1), nil)
 		events := 0
 		for range 12 {
-			events += len(must.Get(f.next(t.Context())).Events)
+			events += len(must.In(t).Get(f.next(t.Context())).Events)
 		}
 		// The first event shows that the link is narrow, and one empty page that the own node lags.
 		if events != 11 || link.crossed != 3 {

@@ -30,7 +30,7 @@ const (
 func startWithBacklog(t *testing.T, backlogMax int64) (*ClientBus, func(size int)) {
 	_, b := bystander(t, false)
 	b.logins.Connections.BacklogMax = backlogMax
-	route := must.Get(b.OpenEventRoute(waittest.Context(t), func() {}))
+	route := must.In(t).Get(b.OpenEventRoute(waittest.Context(t), func() {}))
 	t.Cleanup(route.Close)
 	return b, func(size int) {
 		route.AwaitRoom()
@@ -42,15 +42,15 @@ func startWithBacklog(t *testing.T, backlogMax int64) (*ClientBus, func(size int
 
 // rawSubscriber returns a connection that takes only what the test reads.
 func rawSubscriber(t *testing.T, b *ClientBus, subjects ...string) *bufio.Reader {
-	conn := must.Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
+	conn := must.In(t).Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
 	t.Cleanup(func() { conn.Close() })
-	must.Get(io.WriteString(conn, "CONNECT {\"verbose\":false}\r\n"))
+	must.In(t).Get(io.WriteString(conn, "CONNECT {\"verbose\":false}\r\n"))
 	for id, subject := range subjects {
-		must.Get(fmt.Fprintf(conn, "SUB %s %d\r\n", subject, id))
+		must.In(t).Get(fmt.Fprintf(conn, "SUB %s %d\r\n", subject, id))
 	}
-	must.Get(io.WriteString(conn, "PING\r\n"))
+	must.In(t).Get(io.WriteString(conn, "PING\r\n"))
 	lines := bufio.NewReader(conn)
-	for must.Get(lines.ReadString('\n')) != "PONG\r\n" {
+	for must.In(t).Get(lines.ReadString('\n')) != "PONG\r\n" {
 	}
 	return lines
 }
@@ -60,7 +60,7 @@ func skipMessages(r *bufio.Reader, count int) error {
 	for count > 0 {
 		line, err := r.ReadString('\n')
 		if fields := strings.Fields(line); err == nil && len(fields) == 4 && fields[0] == "MSG" {
-			_, err = io.CopyN(io.Discard, r, int64(must.Get(strconv.Atoi(fields[3]))))
+			_, err = io.CopyN(io.Discard, r, int64(must.OrPanic(strconv.Atoi(fields[3]))))
 			count--
 		}
 		if err != nil {
@@ -160,7 +160,7 @@ func TestOnlySlowSubscribersAreClosed(t *testing.T) {
 	b, send := startWithBacklog(t, backlogMax)
 	var prompt []*nats.Subscription
 	for _, nc := range []*nats.Conn{dial(t, b, nats.NoReconnect()), far(t, b, "", nil)} {
-		prompt = append(prompt, must.Get(nc.SubscribeSync(eventSubject)))
+		prompt = append(prompt, must.In(t).Get(nc.SubscribeSync(eventSubject)))
 	}
 	mustEventually(t, "both subscriptions", func() bool { return b.interest.Copies(eventSubject) == 2 })
 	gateway, inside := rawSubscriber(t, b, "_INBOX.gateway"), service(t, b)
@@ -182,7 +182,7 @@ func TestOnlySlowSubscribersAreClosed(t *testing.T) {
 	}
 	for _, sub := range prompt {
 		for range events {
-			must.Get(sub.NextMsg(waittest.Timeout))
+			must.In(t).Get(sub.NextMsg(waittest.Timeout))
 		}
 	}
 }

@@ -20,10 +20,10 @@ func (upgradedNode) Met(identity.Identity) {}
 
 func TestServerThatAnnouncesNoClusterIsRefused(t *testing.T) {
 	cfg := natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: upgradedNode{}}
-	own := must.Get(natsbus.StartClient(cfg))
+	own := must.In(t).Get(natsbus.StartClient(cfg))
 	defer own.Close()
 	cfg.Name, cfg.Cluster, cfg.Routes = "old", nil, []string{own.RouteAddress()}
-	old := must.Get(natsbus.StartClient(cfg))
+	old := must.In(t).Get(natsbus.StartClient(cfg))
 	defer old.Close()
 
 	waittest.Until(t, "the refusal", func() bool { return len(own.Contacts()) > 0 })
@@ -46,11 +46,11 @@ func TestFanOutThatHasMovedIsNoContact(t *testing.T) {
 	source := &movingFanOut{}
 	source.uid.Store("0bad")
 	cfg := natsbus.ClientConfig{Name: "fan-out", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret", Cluster: source}
-	fanOut := must.Get(natsbus.StartClient(cfg))
+	fanOut := must.In(t).Get(natsbus.StartClient(cfg))
 	defer fanOut.Close()
 	// The node dials, because only that end is sure to see the other's identity before the route is closed.
 	cfg.Name, cfg.Cluster, cfg.Routes = "one", upgradedNode{}, []string{fanOut.RouteAddress()}
-	node := must.Get(natsbus.StartClient(cfg))
+	node := must.In(t).Get(natsbus.StartClient(cfg))
 	defer node.Close()
 	waittest.Until(t, "the refusal", func() bool { return len(node.Contacts()) > 0 })
 

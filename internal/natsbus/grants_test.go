@@ -18,7 +18,7 @@ func subscriber(t *testing.T, b *ClientBus, subjects ...string) *nats.Conn {
 	t.Helper()
 	nc := dial(t, b, as("7"), nats.NoReconnect(), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	for _, subject := range subjects {
-		must.Get(nc.SubscribeSync(subject))
+		must.In(t).Get(nc.SubscribeSync(subject))
 	}
 	must.OK(t, nc.Flush())
 	return nc
@@ -59,13 +59,13 @@ func TestGrantClosesOnlyTheConnectionsThatItHelps(t *testing.T) {
 	mustEventually(t, "the client with the role's inbox is closed", inbox.IsClosed)
 
 	// A new login does not help against a subject that is still denied, or a queue group that NATS reserves.
-	must.Get(others[0].SubscribeSync("kvwatch.other"))
+	must.In(t).Get(others[0].SubscribeSync("kvwatch.other"))
 	others = append(others, subscriber(t, b, "kvwatch.db.primary"))
-	must.Get(others[2].QueueSubscribeSync("kvwatch.db.primary", "_sys_"))
+	must.In(t).Get(others[2].QueueSubscribeSync("kvwatch.db.primary", "_sys_"))
 	for _, nc := range others {
 		must.OK(t, nc.Flush())
 	}
-	must.Get(late.SubscribeSync("kvwatch.db.primary"))
+	must.In(t).Get(late.SubscribeSync("kvwatch.db.primary"))
 	mustEventually(t, "a refusal after the grant closes the connection", late.IsClosed)
 	for _, nc := range others {
 		must.OK(t, nc.Flush())

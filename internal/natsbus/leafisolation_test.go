@@ -31,7 +31,7 @@ func TestKeyValueRequestsOfOtherLeafNodes(t *testing.T) {
 			b := start("b", a.RouteAddress())
 			mirror(t, a)
 			got := recorder{make(chan RouteMsg, 1), make(chan string, 1), t.Context().Done()}
-			r := must.Get(a.OpenRoute(t.Context(), []string{request}, func(*LocalRoute) RouteHandler { return got }))
+			r := must.In(t).Get(a.OpenRoute(t.Context(), []string{request}, func(*LocalRoute) RouteHandler { return got }))
 			defer r.Close()
 
 			// An answer shows that a has processed all that the leaf node has sent before.

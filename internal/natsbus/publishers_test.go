@@ -40,7 +40,7 @@ func (h *backlogged) Message(m *RouteMsg) {
 func openBacklogged(t *testing.T, b *ClientBus, subject string) *backlogged {
 	h := new(backlogged)
 	h.bytes.Store(localroute.QueueBytes())
-	r := must.Get(b.OpenRoute(t.Context(), []string{subject}, func(r *LocalRoute) RouteHandler {
+	r := must.In(t).Get(b.OpenRoute(t.Context(), []string{subject}, func(r *LocalRoute) RouteHandler {
 		h.route = r
 		return h
 	}))
@@ -62,7 +62,7 @@ func TestBacklogPausesPublishers(t *testing.T) {
 			cfg, opts := clientConfig("a", "127.0.0.1:0"), []nats.Option{nats.Timeout(waittest.Timeout)}
 			if c.secure {
 				w := testkit.NewWorld(t)
-				cfg.TLS = must.Get(w.Source(certs.Node, "a").ServerConfig())
+				cfg.TLS = must.In(t).Get(w.Source(certs.Node, "a").ServerConfig())
 				opts = append(opts, nats.Secure(w.Source(certs.User, "u").ClientConfig()))
 			}
 			b := startClient(t, cfg)
@@ -78,7 +78,7 @@ func TestBacklogPausesPublishers(t *testing.T) {
 			}
 			must.OK(t, publisher.Publish("$KV.b.k", value))
 			for range 100 {
-				must.Get(neighbour.Request("$KV.b.k", value, waittest.Timeout))
+				must.In(t).Get(neighbour.Request("$KV.b.k", value, waittest.Timeout))
 			}
 			if h.plain.Load() > sent {
 				t.Error("the paused publisher was read")
@@ -114,7 +114,7 @@ func TestPausedLeafLinkOutlastsTheHubsPings(t *testing.T) {
 	h := openBacklogged(t, b, subject)
 	hub := natstest.Start(t, &server.Options{LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf), PingInterval: time.Second, MaxPingsOut: 4})
 	waittest.Until(t, "the link", func() bool { return hub.GlobalAccount().SubscriptionInterest(subject) })
-	link := must.Get(hub.Leafz(nil)).Leafs[0].ID
+	link := must.In(t).Get(hub.Leafz(nil)).Leafs[0].ID
 	nc, sent := connect.NATS(t, hub.ClientURL()), int64(0)
 	waittest.Until(t, "a pause", func() bool {
 		must.OK(t, nc.Publish(subject, nil))
@@ -134,7 +134,7 @@ func TestKeepAliveEndsWithTheLink(t *testing.T) {
 	srv := b.server.NATS
 	hub := natstest.Start(t, &server.Options{LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf)})
 	waittest.Until(t, "the link", func() bool { return srv.NumLeafNodes() == 1 })
-	link := srv.GetLeafNode(must.Get(srv.Leafz(nil)).Leafs[0].ID)
+	link := srv.GetLeafNode(must.In(t).Get(srv.Leafz(nil)).Leafs[0].ID)
 	if !natsx.KeepAlive(link) {
 		t.Fatal("an open link counts as closed")
 	}

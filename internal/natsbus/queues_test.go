@@ -14,14 +14,14 @@ func TestQueueGroupsThatDoNotFitCloseOnlyTheirConnection(t *testing.T) {
 	const subject, nameBytes = "kvwatch.jobs", 4000
 	d, ctx := users("7"), waittest.Context(t)
 	b := startClient(t, d.config("a"))
-	route := must.Get(b.OpenEventRoute(ctx, func() {}))
+	route := must.In(t).Get(b.OpenEventRoute(ctx, func() {}))
 	defer route.Close()
 	worker, greedy := subscriber(t, b), subscriber(t, b)
-	subs := []*nats.Subscription{must.Get(worker.SubscribeSync(subject)), must.Get(worker.QueueSubscribeSync(subject, "workers"))}
-	must.Get(greedy.QueueSubscribeSync(subject, "x"))
+	subs := []*nats.Subscription{must.In(t).Get(worker.SubscribeSync(subject)), must.In(t).Get(worker.QueueSubscribeSync(subject, "workers"))}
+	must.In(t).Get(greedy.QueueSubscribeSync(subject, "x"))
 	fill := func(bytes int) { // with that many bytes of names and spaces
 		for ; bytes > 0; bytes -= nameBytes {
-			must.Get(greedy.QueueSubscribeSync(subject, fmt.Sprintf("%0*d", min(bytes, nameBytes)-1, bytes)))
+			must.In(t).Get(greedy.QueueSubscribeSync(subject, fmt.Sprintf("%0*d", min(bytes, nameBytes)-1, bytes)))
 		}
 		must.OK(t, greedy.Flush())
 	}
@@ -31,7 +31,7 @@ func TestQueueGroupsThatDoNotFitCloseOnlyTheirConnection(t *testing.T) {
 		route.Send(&Outgoing{Inbox: subject, Data: []byte("job"), QueueGroups: b.QueueGroups(subject, nil)})
 		must.OK(t, route.Flush(ctx))
 		for _, sub := range subs {
-			must.Get(sub.NextMsgWithContext(ctx))
+			must.In(t).Get(sub.NextMsgWithContext(ctx))
 		}
 		if got := len(b.Connections()); got != connections {
 			t.Fatalf("%d connections are open, want %d", got, connections)
@@ -49,13 +49,13 @@ func TestQueueGroupsThatDoNotFitLeaveALeafLinkOpen(t *testing.T) {
 	const groups = routeLineBytesMax/nameBytes + 2
 	_, b := bystander(t, false)
 	ctx := waittest.Context(t)
-	route := must.Get(b.OpenEventRoute(ctx, func() {}))
+	route := must.In(t).Get(b.OpenEventRoute(ctx, func() {}))
 	defer route.Close()
 	hub := far(t, b, "", nil)
 	for i := range groups {
-		must.Get(hub.QueueSubscribeSync(subject, fmt.Sprintf("%0*d", nameBytes, i)))
+		must.In(t).Get(hub.QueueSubscribeSync(subject, fmt.Sprintf("%0*d", nameBytes, i)))
 	}
-	subs := []*nats.Subscription{must.Get(hub.SubscribeSync(subject)), must.Get(hub.QueueSubscribeSync(subject, "workers"))}
+	subs := []*nats.Subscription{must.In(t).Get(hub.SubscribeSync(subject)), must.In(t).Get(hub.QueueSubscribeSync(subject, "workers"))}
 	mustEventually(t, "all subscriptions", func() bool { return b.interest.Copies(subject) == groups+len(subs) })
 	link := b.Connections()[0].ID
 	route.Send(&Outgoing{Inbox: subject, Data: []byte("job"), QueueGroups: b.QueueGroups(subject, nil)})
@@ -63,6 +63,6 @@ func TestQueueGroupsThatDoNotFitLeaveALeafLinkOpen(t *testing.T) {
 		t.Fatal("the link was closed")
 	}
 	for _, sub := range subs {
-		must.Get(sub.NextMsgWithContext(ctx))
+		must.In(t).Get(sub.NextMsgWithContext(ctx))
 	}
 }

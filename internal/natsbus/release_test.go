@@ -16,7 +16,7 @@ func TestReleaseAccounts(t *testing.T) {
 	dial(t, b, as("7")).Close()
 	mustEventually(t, "the clients leave", func() bool { return len(b.Traffic(false)) == 1 })
 
-	deleted := must.Get(b.server.NATS.LookupAccount("7"))
+	deleted := must.In(t).Get(b.server.NATS.LookupAccount("7"))
 	mustEventually(t, "the release", func() bool {
 		b.ReleaseAccounts(func(principal string) bool { return principal == "9" })
 		return !slices.Contains(b.logins.Accounts(), "7")

@@ -198,11 +198,11 @@ func TestReviseRefusesWhatWasAlreadyRead(t *testing.T) {
 		outcomes <- "refused " + r.Subject
 		<-goOn
 	})
-	conn := must.Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
+	conn := must.In(t).Get(net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://")))
 	defer conn.Close()
 	var options nats.Options
 	must.OK(t, as("7")(&options))
-	must.Get(fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"user\":%q,\"pass\":%q}\r\nPUB kvwatch.a 0\r\n\r\nPUB kv.put.a 0\r\n\r\n", options.User, options.Password))
+	must.In(t).Get(fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"user\":%q,\"pass\":%q}\r\nPUB kvwatch.a 0\r\n\r\nPUB kv.put.a 0\r\n\r\n", options.User, options.Password))
 	must.Equal(t, first(t, outcomes), "refused kvwatch.a")
 
 	d.set("7", Client{Principal: "7", Since: 2})

@@ -179,7 +179,7 @@ func TestLocalRouteSurvivesStall(t *testing.T) {
 	// The handler blocks when its channel is full, so the route reads no PING until that is drained.
 	nc, blocking := dial(t, b), cap(got.interest)+1
 	for i := range blocking {
-		must.Get(nc.SubscribeSync(fmt.Sprint("_INBOX.watch", i)))
+		must.In(t).Get(nc.SubscribeSync(fmt.Sprint("_INBOX.watch", i)))
 	}
 	must.OK(t, nc.FlushTimeout(patience))
 	awaitRoutePings(t, b, routePingsMax+2)

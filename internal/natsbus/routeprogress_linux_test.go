@@ -13,7 +13,7 @@ import (
 func TestRouteLastsWhileDataArrives(t *testing.T) {
 	t.Parallel()
 	start := func(name string, routes ...string) *ClientBus {
-		b := must.Get(StartClient(ClientConfig{Name: name, RouteListen: "127.0.0.1:0", Routes: routes, ClusterName: "c", Secret: "swordfish"}))
+		b := must.In(t).Get(StartClient(ClientConfig{Name: name, RouteListen: "127.0.0.1:0", Routes: routes, ClusterName: "c", Secret: "swordfish"}))
 		t.Cleanup(b.Close)
 		return b
 	}

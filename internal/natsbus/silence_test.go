@@ -23,9 +23,9 @@ import (
 // only if it is alive.
 func dialBare(t *testing.T, b *ClientBus, lang string, alive bool) {
 	t.Helper()
-	c := must.Get(net.Dial("tcp", b.server.NATS.Addr().String()))
+	c := must.In(t).Get(net.Dial("tcp", b.server.NATS.Addr().String()))
 	t.Cleanup(func() { c.Close() })
-	must.Get(fmt.Fprintf(c, `CONNECT {"user":"7","pass":"secret of 7","lang":%q}`+"\r\nPING\r\n", lang))
+	must.In(t).Get(fmt.Fprintf(c, `CONNECT {"user":"7","pass":"secret of 7","lang":%q}`+"\r\nPING\r\n", lang))
 	lines := bufio.NewScanner(c)
 	answer := func() bool {
 		for lines.Scan() {
@@ -133,11 +133,11 @@ func TestTrafficCountsInPieces(t *testing.T) {
 	const watches = 32 * natsx.SubjectsPerLock
 	messages := make(chan *nats.Msg, 1)
 	for i := range watches {
-		must.Get(nc.ChanSubscribe(fmt.Sprint("kvwatch.k", i), messages))
-		must.Get(nc.ChanSubscribe(fmt.Sprint("kvtail.k", i), messages))
+		must.In(t).Get(nc.ChanSubscribe(fmt.Sprint("kvwatch.k", i), messages))
+		must.In(t).Get(nc.ChanSubscribe(fmt.Sprint("kvtail.k", i), messages))
 	}
 	must.OK(t, nc.FlushTimeout(patience))
-	for range natsx.Subjects(b.server.NATS.GetClient(must.Get(nc.GetClientID()))) {
+	for range natsx.Subjects(b.server.NATS.GetClient(must.In(t).Get(nc.GetClientID()))) {
 		must.OK(t, nc.FlushTimeout(patience)) // the PONG needs the connection's lock
 		break
 	}
@@ -145,7 +145,7 @@ func TestTrafficCountsInPieces(t *testing.T) {
 		if got := b.Traffic(true)[0].Watches; got != watches+more {
 			t.Errorf("%d watches, want %d", got, watches+more)
 		}
-		must.Get(nc.ChanSubscribe("kvwatch.more", messages))
+		must.In(t).Get(nc.ChanSubscribe("kvwatch.more", messages))
 		must.OK(t, nc.FlushTimeout(patience))
 	}
 }

@@ -18,7 +18,7 @@ import (
 func TestSlowLogin(t *testing.T) {
 	t.Parallel()
 	const slow = 2500 * time.Millisecond
-	b := must.Get(StartClient(ClientConfig{
+	b := must.In(t).Get(StartClient(ClientConfig{
 		Name: "a", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", ClusterName: "c", Secret: "swordfish", ElectionTimeout: time.Minute,
 		Login: func(Credentials) (Client, error) {
 			time.Sleep(slow)
@@ -36,7 +36,7 @@ func TestSlowLogin(t *testing.T) {
 func TestDeferredLogin(t *testing.T) {
 	t.Parallel()
 	var refusals atomic.Int64
-	b := must.Get(StartClient(ClientConfig{
+	b := must.In(t).Get(StartClient(ClientConfig{
 		Name: "a", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", ClusterName: "c", Secret: "swordfish",
 		Login: func(Credentials) (Client, error) {
 			if refusals.Add(-1) >= 0 {
@@ -51,7 +51,7 @@ func TestDeferredLogin(t *testing.T) {
 	if _, err := nats.Connect(address, nats.Timeout(patience)); err == nil || !strings.Contains(err.Error(), usage.LoginDeferred+"no leader") {
 		t.Fatalf("the error is %v", err)
 	}
-	nc := must.Get(nats.Connect(address, nats.Timeout(patience), nats.ReconnectWait(time.Millisecond)))
+	nc := must.In(t).Get(nats.Connect(address, nats.Timeout(patience), nats.ReconnectWait(time.Millisecond)))
 	defer nc.Close()
 	refusals.Store(5)
 	must.OK(t, nc.ForceReconnect())

@@ -24,7 +24,7 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 			cfg, opts := clientConfig("a", "127.0.0.1:0"), []nats.Option{nats.Timeout(waittest.Timeout)}
 			if secure {
 				w := testkit.NewWorld(t)
-				cfg.TLS = must.Get(w.Source(certs.Node, "a").ServerConfig())
+				cfg.TLS = must.In(t).Get(w.Source(certs.Node, "a").ServerConfig())
 				opts = append(opts, nats.Secure(w.Source(certs.User, "u").ClientConfig()))
 			}
 			b := startClient(t, cfg)
@@ -36,14 +36,14 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 				return 0
 			})
 			inside, large := service(t, b), make(chan *nats.Msg, clients)
-			must.Get(inside.ChanSubscribe("kv.put.large", large))
+			must.In(t).Get(inside.ChanSubscribe("kv.put.large", large))
 			subscribe(t, inside, "kv.put.small", "", func(m *nats.Msg) { m.Respond(nil) })
 			value := bytes.Repeat([]byte("0123456"), size/7)
 			for range clients {
 				go dial(t, b, opts...).Publish("kv.put.large", value)
 			}
 			mustEventually(t, "a check of the backlog", measuring.Load)
-			must.Get(dial(t, b, opts...).Request("kv.put.small", nil, waittest.Timeout))
+			must.In(t).Get(dial(t, b, opts...).Request("kv.put.small", nil, waittest.Timeout))
 			if len(large) > 4 {
 				t.Errorf("%d large messages were read", len(large))
 			}
@@ -63,7 +63,7 @@ func TestLargeRequestKeepsItsTurnUntilItsReply(t *testing.T) {
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	b.logins.Uploads = flowcontrol.NewUploads(size, func() int64 { return 0 })
 	inside, large, neighbour := service(t, b), make(chan *nats.Msg, clients), dial(t, b)
-	must.Get(inside.ChanSubscribe("kv.put.large", large))
+	must.In(t).Get(inside.ChanSubscribe("kv.put.large", large))
 	subscribe(t, inside, "kv.put.small", "", func(m *nats.Msg) {
 		inside.Publish("kvwatch.small", nil)
 		m.Respond(nil)
@@ -76,7 +76,7 @@ func TestLargeRequestKeepsItsTurnUntilItsReply(t *testing.T) {
 	for range clients {
 		m := first(t, large)
 		for range 50 {
-			must.Get(neighbour.Request("kv.put.small", nil, waittest.Timeout))
+			must.In(t).Get(neighbour.Request("kv.put.small", nil, waittest.Timeout))
 		}
 		if len(large) > 1 { // one turn may have timed out
 			t.Fatalf("%d more requests were read before the reply", len(large))

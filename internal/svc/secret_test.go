@@ -45,7 +45,7 @@ func TestWarningAboutTheSecretFilesMode(t *testing.T) {
 		"of another owner":                {0o644, user + 1, group, false},
 	} {
 		files := fstest.MapFS{"secret": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}
-		if warned := ownedAndOpen(must.Get(files.Stat("secret"))); warned != c.warned {
+		if warned := ownedAndOpen(must.In(t).Get(files.Stat("secret"))); warned != c.warned {
 			t.Errorf("%s: warned is %v", name, warned)
 		}
 	}

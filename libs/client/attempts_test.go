@@ -51,7 +51,7 @@ func (s *scripted) Answer(_ context.Context, m *nats.Msg, ended <-chan time.Time
 
 // clientOf returns a client whose requests go to a node in this process.
 func clientOf(t *testing.T, node transport.Node) *Client {
-	nc := must.Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))
+	nc := must.In(t).Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))
 	t.Cleanup(nc.Close)
 	return New(nc, Timeout(time.Minute), func(c *config) { c.Node = node })
 }
@@ -98,10 +98,10 @@ func TestAnswerToAnyAttemptCounts(t *testing.T) {
 // patience, a later attempt ends no sooner than the first.
 func TestLateAnswerToAChangeOfUsersCounts(t *testing.T) {
 	t.Parallel()
-	nc := must.Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))
+	nc := must.In(t).Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))
 	defer nc.Close()
 	var first *nats.Msg
-	must.Get(nc.Subscribe(api.SubjectAuthChange, func(m *nats.Msg) {
+	must.In(t).Get(nc.Subscribe(api.SubjectAuthChange, func(m *nats.Msg) {
 		if first == nil {
 			first = m
 			return
@@ -131,11 +131,11 @@ func TestWritesThatReturnValues(t *testing.T) {
 
 func TestClosingTheConnectionLeavesAWriteUnknown(t *testing.T) {
 	url := natstest.Start(t, &server.Options{}).ClientURL()
-	node := must.Get(nats.Connect(url))
+	node := must.In(t).Get(nats.Connect(url))
 	defer node.Close()
 	for range 20 { // the client learns of the end in two ways, whose order is random
-		nc := must.Get(nats.Connect(url))
-		received := must.Get(node.Subscribe(api.SubjectPut+">", func(*nats.Msg) { nc.Close() }))
+		nc := must.In(t).Get(nats.Connect(url))
+		received := must.In(t).Get(node.Subscribe(api.SubjectPut+">", func(*nats.Msg) { nc.Close() }))
 		must.OK(t, node.Flush())
 		_, err := New(nc).Put(waittest.Context(t), "/a", nil)
 		if !api.KindOf(err).Unknown() {

@@ -18,21 +18,21 @@ import (
 // A client stores an event in a stream, and has a direct get send it to the event's subject.
 func TestEventsFromJetStreamAreRecognised(t *testing.T) {
 	srv := natstest.Start(t, &server.Options{JetStream: true})
-	nc := must.Get(nats.Connect(srv.ClientURL()))
+	nc := must.In(t).Get(nats.Connect(srv.ClientURL()))
 	defer nc.Close()
-	must.Get(must.Get(nc.JetStream()).AddStream(&nats.StreamConfig{Name: "S", Subjects: []string{"s"}, AllowDirect: true}))
-	events := must.Get(nc.SubscribeSync("kvwatch.a"))
+	must.In(t).Get(must.In(t).Get(nc.JetStream()).AddStream(&nats.StreamConfig{Name: "S", Subjects: []string{"s"}, AllowDirect: true}))
+	events := must.In(t).Get(nc.SubscribeSync("kvwatch.a"))
 	must.OK(t, nc.Flush())
 
 	// nats.go would not send malformed headers.
-	raw := must.Get(net.Dial("tcp", srv.Addr().String()))
+	raw := must.In(t).Get(net.Dial("tcp", srv.Addr().String()))
 	defer raw.Close()
-	must.Get(bufio.NewReader(raw).ReadString('\n'))
-	must.Get(fmt.Fprint(raw, "CONNECT {\"headers\":true,\"verbose\":false}\r\n"))
+	must.In(t).Get(bufio.NewReader(raw).ReadString('\n'))
+	must.In(t).Get(fmt.Fprint(raw, "CONNECT {\"headers\":true,\"verbose\":false}\r\n"))
 	publish := func(subjects, headers string) *nats.Msg {
 		block := "NATS/1.0\r\n" + headers + "\r\n"
-		must.Get(fmt.Fprintf(raw, "HPUB %s %d %d\r\n%sv\r\n", subjects, len(block), len(block)+1, block))
-		return must.Get(events.NextMsg(waittest.Timeout))
+		must.In(t).Get(fmt.Fprintf(raw, "HPUB %s %d %d\r\n%sv\r\n", subjects, len(block), len(block)+1, block))
+		return must.In(t).Get(events.NextMsg(waittest.Timeout))
 	}
 
 	const event = "Kv-Event: put\r\nKv-Note: \r\n"
@@ -48,7 +48,7 @@ func TestEventsFromJetStreamAreRecognised(t *testing.T) {
 	} {
 		publish("s kvwatch.a", headers) // returns the stream's acknowledgement
 		must.OK(t, nc.PublishRequest("$JS.API.DIRECT.GET.S.s", "kvwatch.a", nil))
-		m := must.Get(events.NextMsg(waittest.Timeout))
+		m := must.In(t).Get(events.NextMsg(waittest.Timeout))
 		if m.Header.Get("Kv-Event") != "put" || !fromJetStream(m) {
 			t.Errorf("%s: got the headers %v, want a stored event that is ignored", name, m.Header)
 		}

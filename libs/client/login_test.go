@@ -226,7 +226,7 @@ func TestPollNamesNoSender(t *testing.T) {
 		}
 		return &kvpb.FeedResponse{}, nil
 	})
-	c := must.Get(Connect(within(t, patience), g.url("alice:alice")))
+	c := must.In(t).Get(Connect(within(t, patience), g.url("alice:alice")))
 	defer c.Close()
 	ctx := retry.WithPoll(t.Context(), retry.Poll{Wait: patience})
 	must.OK(t, must.Err(c.RequestMsgWithContext(ctx, nats.NewMsg(api.SubjectFeed))))

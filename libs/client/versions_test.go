@@ -21,8 +21,8 @@ func TestVersionsAfterOnANodeThatRefusesTheField(t *testing.T) {
 	for _, revision := range []int64{9, 7, 5, 3} {
 		all.Events = append(all.Events, &kvpb.Event{Kv: &kvpb.KeyValue{Key: []byte("/k"), ModRevision: revision}})
 	}
-	body := must.Get(proto.Marshal(all))
-	must.Get(c.Conn().Subscribe(api.SubjectVersions, func(m *nats.Msg) {
+	body := must.In(t).Get(proto.Marshal(all))
+	must.In(t).Get(c.Conn().Subscribe(api.SubjectVersions, func(m *nats.Msg) {
 		var ask kvpb.VersionsRequest
 		reply := &nats.Msg{Data: body}
 		if proto.Unmarshal(m.Data, &ask) != nil || ask.AfterRevision != 0 {
@@ -36,7 +36,7 @@ func TestVersionsAfterOnANodeThatRefusesTheField(t *testing.T) {
 		More, Truncated, TTLsChanged bool
 	}
 	for after, want := range map[int64]result{7: {1, false, false, true}, 5: {2, false, true, true}, 2: {4, true, false, false}} {
-		page := must.Get(c.Versions(t.Context(), client.Key("/k"), client.VersionsQuery{After: after}))
+		page := must.In(t).Get(c.Versions(t.Context(), client.Key("/k"), client.VersionsQuery{After: after}))
 		must.Equal(t, result{len(page.Events), page.More, page.Truncated, page.TTLsChanged}, want)
 	}
 }

@@ -34,23 +34,23 @@ func TestAllAPIs(t *testing.T) {
 
 func useAllAPIs(t *testing.T, c *kvorumtest.Cluster, users bool) {
 	ctx := waittest.Context(t)
-	if n := must.Get(c.Client().Range(ctx, client.All())).Count; n != 0 {
+	if n := must.In(t).Get(c.Client().Range(ctx, client.All())).Count; n != 0 {
 		t.Fatalf("a new cluster has %d keys", n)
 	}
-	watch := must.Get(c.Client().Watch(ctx, client.Prefix("/db/")))
+	watch := must.In(t).Get(c.Client().Watch(ctx, client.Prefix("/db/")))
 	defer watch.Close()
-	bucket := must.Get(must.Get(jetstream.New(c.Client().Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "db"}))
-	must.Get(bucket.PutString(ctx, "primary", t.Name()))
-	if got := must.Get(watch.Next(ctx)).Events[0].KV; got.Key != "/db/primary" || string(got.Value) != t.Name() {
+	bucket := must.In(t).Get(must.In(t).Get(jetstream.New(c.Client().Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "db"}))
+	must.In(t).Get(bucket.PutString(ctx, "primary", t.Name()))
+	if got := must.In(t).Get(watch.Next(ctx)).Events[0].KV; got.Key != "/db/primary" || string(got.Value) != t.Name() {
 		t.Errorf("the watch got %+v", got)
 	}
 	cfg := clientv3.Config{Endpoints: c.EtcdEndpoints()}
 	if users {
 		cfg.Username, cfg.Password = "root", kvorumtest.RootPassword
 	}
-	etcd := must.Get(clientv3.New(cfg))
+	etcd := must.In(t).Get(clientv3.New(cfg))
 	defer etcd.Close()
-	if got := must.Get(etcd.Get(ctx, "/db/primary")).Kvs; len(got) != 1 || string(got[0].Value) != t.Name() {
+	if got := must.In(t).Get(etcd.Get(ctx, "/db/primary")).Kvs; len(got) != 1 || string(got[0].Value) != t.Name() {
 		t.Errorf("etcd's API returned %v", got)
 	}
 }
@@ -62,7 +62,7 @@ func TestUsers(t *testing.T) {
 		t.Errorf("without a login: %v", err)
 	}
 	alice := c.Connect(kvorumtest.As("alice", "secret"))
-	must.Get(alice.Put(ctx, "/app/a", nil))
+	must.In(t).Get(alice.Put(ctx, "/app/a", nil))
 	if _, err := alice.Put(ctx, "/other", nil); !errors.Is(err, client.ErrPermissionDenied) {
 		t.Errorf("outside her prefix: %v", err)
 	}
@@ -73,7 +73,7 @@ func TestStopAndRestart(t *testing.T) {
 	c, ctx := kvorumtest.Start(t, kvorumtest.Nodes(3)), waittest.Context(t)
 	first := c.Leader()
 	c.Stop(first)
-	must.Get(c.Client().Put(ctx, "/a", []byte("1")))
+	must.In(t).Get(c.Client().Put(ctx, "/a", []byte("1")))
 	second := c.Leader()
 	if second == first {
 		t.Fatal("a stopped node leads")
@@ -87,7 +87,7 @@ func TestStopAndRestart(t *testing.T) {
 	c.Stop(3 - first - second)
 	c.Restart(first)
 	c.Restart(second)
-	if got := must.Get(c.Client().Get(ctx, "/a")); string(got.Value) != "1" {
+	if got := must.In(t).Get(c.Client().Get(ctx, "/a")); string(got.Value) != "1" {
 		t.Errorf("after the restarts: %+v", got)
 	}
 }
@@ -118,7 +118,7 @@ func TestLeavesNothing(t *testing.T) {
 		}
 	}
 	t.Run("the first starts what libraries keep", use)
-	goroutines, files := runtime.NumGoroutine(), openFiles()
+	goroutines, files := runtime.NumGoroutine(), openFiles(t)
 	t.Run("the second", use)
 	defer func() {
 		if t.Failed() {
@@ -126,7 +126,7 @@ func TestLeavesNothing(t *testing.T) {
 		}
 	}()
 	waittest.Until(t, "all goroutines to end and all files to be closed", func() bool {
-		return runtime.NumGoroutine() <= goroutines && openFiles() <= files && !strings.Contains(stacks(), "kvorum/services/")
+		return runtime.NumGoroutine() <= goroutines && openFiles(t) <= files && !strings.Contains(stacks(), "kvorum/services/")
 	})
 }
 
@@ -135,7 +135,7 @@ func stacks() string {
 	return string(all[:runtime.Stack(all, true)])
 }
 
-func openFiles() int { return len(must.Get(os.ReadDir("/dev/fd"))) }
+func openFiles(t testing.TB) int { return len(must.In(t).Get(os.ReadDir("/dev/fd"))) }
 
 func BenchmarkStart(b *testing.B) {
 	for name, opts := range map[string][]kvorumtest.Option{"one": nil, "three": {kvorumtest.Nodes(3)}, "users": {kvorumtest.User("a", "a")}} {

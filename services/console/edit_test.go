@@ -193,7 +193,7 @@ func TestEditTakesATTLInDays(t *testing.T) {
 	s := start(t)
 	b := s.browser()
 	b.save(b.submit(b.open(http.StatusOK, "/edit?prefix=%2F"), "name", "k", "value", "v", "ttl", "30d"))
-	if kv := must.Get(s.client.Get(t.Context(), "/k")); kv.TTL != 30*24*time.Hour {
+	if kv := must.In(t).Get(s.client.Get(t.Context(), "/k")); kv.TTL != 30*24*time.Hour {
 		t.Errorf("the TTL is %v", kv.TTL)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestDoubtfulInputNeedsASecondClick(t *testing.T) {
 	s := start(t)
 	b := s.browser()
-	must.Get(s.client.ChangeUsers(t.Context(), client.AddRole("r")))
+	must.In(t).Get(s.client.ChangeUsers(t.Context(), client.AddRole("r")))
 	for _, tt := range []struct {
 		target, warning string
 		fields          []string
@@ -37,7 +37,7 @@ func TestDoubtfulInputNeedsASecondClick(t *testing.T) {
 func TestDoubtfulPrefixNeedsTheCheckbox(t *testing.T) {
 	s := start(t)
 	b := s.browser()
-	must.Get(s.client.ChangeUsers(t.Context(), client.AddRole("r")))
+	must.In(t).Get(s.client.ChangeUsers(t.Context(), client.AddRole("r")))
 	for prefix, says := range map[string]string{"/app": "Enter &#34;/app/&#34;", "/": "contains no name", "/shop/*": "not a wildcard"} {
 		for target, fields := range map[string][]string{
 			"/grant?role=r": {"access", "read", "match", matchPrefix, "key", prefix},

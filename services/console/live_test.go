@@ -115,7 +115,7 @@ func TestLockBehindManyKeys(t *testing.T) {
 		for i := range api.MaxTxnOps {
 			txn.Then(client.Put(fmt.Sprintf("/jobs/-%d-%d", part, i), nil))
 		}
-		must.Get(txn.Commit(t.Context()))
+		must.In(t).Get(txn.Commit(t.Context()))
 	}
 	waiter, _ := s.contend("/jobs", "second")
 	has(t, b.open(http.StatusOK, "/locks"), ">first<", ">second<")

@@ -14,7 +14,7 @@ import (
 func TestOverviewWarnsOfAGatewayWithALogin(t *testing.T) {
 	s := start(t)
 	s.enableUsers()
-	gateway := must.Get(nats.Connect(s.cfg.NATS, nats.UserInfo("alice", "wonder"), nats.Name(api.OpenGatewayPrefix+"192.0.2.1:2379")))
+	gateway := must.In(t).Get(nats.Connect(s.cfg.NATS, nats.UserInfo("alice", "wonder"), nats.Name(api.OpenGatewayPrefix+"192.0.2.1:2379")))
 	defer gateway.Close()
 
 	b := s.browser()

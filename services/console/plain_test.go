@@ -30,7 +30,7 @@ func TestNoPlainHTTPForNodesWithTLS(t *testing.T) {
 
 // With a CA that the system trusts, no setting of the console shows that the nodes use TLS.
 func TestNoPlainHTTPIfANodeRequiresTLS(t *testing.T) {
-	node := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	node := must.In(t).Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer node.Close()
 	go func() {
 		if conn, err := node.Accept(); err == nil {

@@ -13,7 +13,7 @@ func TestFoldersShowTheirSizes(t *testing.T) {
 	s.put("/a/x", strings.Repeat("v", 96))
 	s.put("/b", "a key between folders")
 	s.put("/c/gone", "1")
-	must.Get(s.client.Delete(t.Context(), "/c/gone"))
+	must.In(t).Get(s.client.Delete(t.Context(), "/c/gone"))
 	s.put("/d/x", strings.Repeat("v", 26))
 	s.put("/d/x", strings.Repeat("v", 16))
 	b := s.browser()

@@ -22,7 +22,7 @@ func (s *stack) fill(prefix string, keys int, value string) {
 
 func (s *stack) count(prefix string) int {
 	s.t.Helper()
-	return int(must.Get(s.client.Range(s.t.Context(), client.Prefix(prefix), client.CountOnly())).Count)
+	return int(must.In(s.t).Get(s.client.Range(s.t.Context(), client.Prefix(prefix), client.CountOnly())).Count)
 }
 
 func TestEveryDeleteCanBeUndone(t *testing.T) {
@@ -95,7 +95,7 @@ func TestUndoReadsTimesInTheBrowsersZone(t *testing.T) {
 	s := start(t)
 	b := s.browser()
 	s.put("/a/k", "old")
-	written := must.Get(s.client.Get(t.Context(), "/a/k")).Time
+	written := must.In(t).Get(s.client.Get(t.Context(), "/a/k")).Time
 	s.put("/a/k", "new")
 	page := b.open(http.StatusOK, "/undo?prefix=%2Fa%2F")
 	for zone, offset := range map[string]time.Duration{"Asia/Kolkata": 330 * time.Minute, "": 0, "Nowhere/Known": 0} {
@@ -117,5 +117,5 @@ func TestUndoRestoresNeverExpiry(t *testing.T) {
 	b := s.browser()
 	deleted := b.done(b.open(http.StatusOK, href("/delete", "key", "/b/permanent")))
 	b.done(b.follow(deleted, "/undo"))
-	must.Equal(t, must.Get(s.client.GetAt(t.Context(), "/b/permanent", client.Moment{})).NeverExpires, true)
+	must.Equal(t, must.In(t).Get(s.client.GetAt(t.Context(), "/b/permanent", client.Moment{})).NeverExpires, true)
 }

@@ -17,7 +17,7 @@ func TestUndoOfARowKeepsLaterChanges(t *testing.T) {
 	s := start(t)
 	b := s.browser()
 	s.put("/svc/pool", "10")
-	mistake := must.Get(s.client.Txn().Then(client.Put("/svc/pool", []byte("0")), client.Put("/other", nil)).Commit(t.Context())).Revision
+	mistake := must.In(t).Get(s.client.Txn().Then(client.Put("/svc/pool", []byte("0")), client.Put("/other", nil)).Commit(t.Context())).Revision
 	s.put("/svc/host", "b")
 	for _, list := range []string{"/live", "/live?prefix=%2Fsvc%2F", "/live?prefix=%2Fsvc%2Fp"} {
 		has(t, b.open(http.StatusOK, list), fmt.Sprintf(`href="/undo?only-next=on&amp;revision=%d"`, mistake-1))
@@ -44,7 +44,7 @@ func TestUndoOfALargeRevision(t *testing.T) {
 	b := s.browser()
 	const keys = api.MaxTxnOps + 2
 	s.fill("/a/", keys, "old")
-	deleted := must.Get(s.client.Txn().Then(client.DeleteRange(client.Prefix("/a/"))).Commit(t.Context())).Revision
+	deleted := must.In(t).Get(s.client.Txn().Then(client.DeleteRange(client.Prefix("/a/"))).Commit(t.Context())).Revision
 	s.put("/a/00001-new", "later")
 	preview := b.open(http.StatusOK, undoLink(deleted))
 	has(t, preview, "several transactions")
@@ -58,7 +58,7 @@ func TestUndoOfALargeRevisionContinuesOnlyOnRequest(t *testing.T) {
 	const keys = api.MaxTxnOps + 2
 	s.put("/a/first", "old")
 	s.fill("/a/more/", keys, "old")
-	deleted := must.Get(s.client.Txn().Then(client.DeleteRange(client.Prefix("/a/"))).Commit(t.Context())).Revision
+	deleted := must.In(t).Get(s.client.Txn().Then(client.DeleteRange(client.Prefix("/a/"))).Commit(t.Context())).Revision
 	s.put("/a/first", "old")
 	refused := b.open(http.StatusConflict, undoLink(deleted))
 	has(t, refused, "/a/first", "already has its earlier state")
@@ -68,7 +68,7 @@ func TestUndoOfALargeRevisionContinuesOnlyOnRequest(t *testing.T) {
 
 func TestUndoNeedsAPrefixFromAUserWhoCannotReadEverything(t *testing.T) {
 	s := start(t)
-	both := must.Get(s.client.Txn().Then(client.Put("/own/a", nil), client.Put("/secret", nil)).Commit(t.Context())).Revision
+	both := must.In(t).Get(s.client.Txn().Then(client.Put("/own/a", nil), client.Put("/secret", nil)).Commit(t.Context())).Revision
 	s.enableUsers()
 	root := s.loggedIn("root", "root")
 	root.done(root.open(http.StatusOK, "/grant?role=db"), "access", "read and write", "match", matchPrefix, "key", "/own/")

@@ -62,12 +62,12 @@ func samplesOf(text string) map[string]bool {
 // etcd's mixin alerts for every slow method, so those that are slow by design have no durations.
 func TestWaitsAreNotTimed(t *testing.T) {
 	s, ctx := startStack(t), testContext(t)
-	lease := int64(must.Get(s.etcd.Grant(ctx, 600)).ID)
+	lease := int64(must.In(t).Get(s.etcd.Grant(ctx, 600)).ID)
 	locks := v3lockpb.NewLockClient(s.conn)
-	held := must.Get(locks.Lock(ctx, &v3lockpb.LockRequest{Name: []byte("lock"), Lease: lease}))
-	must.Get(locks.Unlock(ctx, &v3lockpb.UnlockRequest{Key: held.Key}))
-	won := must.Get(v3electionpb.NewElectionClient(s.conn).Campaign(ctx, &v3electionpb.CampaignRequest{Name: []byte("election"), Lease: lease}))
-	must.Get(s.etcd.Compact(ctx, won.Header.Revision, clientv3.WithCompactPhysical()))
+	held := must.In(t).Get(locks.Lock(ctx, &v3lockpb.LockRequest{Name: []byte("lock"), Lease: lease}))
+	must.In(t).Get(locks.Unlock(ctx, &v3lockpb.UnlockRequest{Key: held.Key}))
+	won := must.In(t).Get(v3electionpb.NewElectionClient(s.conn).Campaign(ctx, &v3electionpb.CampaignRequest{Name: []byte("election"), Lease: lease}))
+	must.In(t).Get(s.etcd.Compact(ctx, won.Header.Revision, clientv3.WithCompactPhysical()))
 	_, text := must.HTTPGet(t, "http://"+s.address+"/metrics")
 	for method, want := range map[string]bool{"Lock": false, "Campaign": false, "Compact": false, "Unlock": true, "LeaseGrant": true} {
 		if got := strings.Contains(text, `grpc_server_handling_seconds_count{grpc_method="`+method+`"`); got != want {
@@ -82,7 +82,7 @@ func TestProposalsAfterARestore(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(monitor.Collect(func(read func(*sample)) { read(restored) }, etcdstatus.Gauges(func(s *sample) *kvpb.StatusResponse { return s.leader })...))
 	got := map[string]float64{}
-	for _, family := range must.Get(registry.Gather()) {
+	for _, family := range must.In(t).Get(registry.Gather()) {
 		got[family.GetName()] = family.Metric[0].GetGauge().GetValue()
 	}
 	if got["etcd_server_proposals_committed_total"] != 7 || got["etcd_server_proposals_applied_total"] != 5 {

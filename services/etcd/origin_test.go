@@ -22,7 +22,7 @@ func TestJSONAPIRefusesWebPages(t *testing.T) {
 		"the API's other name": {"/v3beta/maintenance/status", []string{"https://other.example"}, http.StatusForbidden},
 	} {
 		t.Run(name, func(t *testing.T) {
-			req := must.Get(http.NewRequestWithContext(t.Context(), http.MethodPost, base+c.path, strings.NewReader("{}")))
+			req := must.In(t).Get(http.NewRequestWithContext(t.Context(), http.MethodPost, base+c.path, strings.NewReader("{}")))
 			req.Header["Origin"] = c.origin
 			resp, err := http.DefaultClient.Do(req)
 			must.OK(t, err)

@@ -48,10 +48,10 @@ func TestClientRepeatsOnlyWritesWithoutEffect(t *testing.T) {
 			l := &leadership{partitioned: func() bool { return checks.Add(1) == c.partitionedAt }}
 			server, kv := grpc.NewServer(grpc.UnaryInterceptor(l.redirect)), &failingKV{err: c.err}
 			pb.RegisterKVServer(server, kv)
-			listener := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+			listener := must.In(t).Get(net.Listen("tcp", "127.0.0.1:0"))
 			go server.Serve(listener)
 			defer server.Stop()
-			cli := must.Get(clientv3.New(clientv3.Config{Endpoints: []string{listener.Addr().String()}}))
+			cli := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: []string{listener.Addr().String()}}))
 			defer cli.Close()
 			_, err := cli.Put(testContext(t), "k", "v")
 			if (err == nil) != c.succeeds || kv.puts.Load() != c.puts || c.succeeds && checks.Load() <= c.partitionedAt {
@@ -67,7 +67,7 @@ func TestKeepAliveLeavesALeaderlessNode(t *testing.T) {
 		l := &leadership{store: new(store.Store), partitioned: func() bool { return false }, until: began.Add(time.Hour)}
 		l.lost.Store(&began)
 		r := &renewer{sending: true, cutOff: l.cutOff}
-		_, err := r.renewed(t.Context(), must.Get(r.join(7)))
+		_, err := r.renewed(t.Context(), must.In(t).Get(r.join(7)))
 		if !same(err, rpctypes.ErrGRPCTimeout) || time.Since(began) != l.store.Timing.LeaderWait() {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}

@@ -37,12 +37,12 @@ func (c farConn) RemoteAddr() net.Addr {
 
 // startFarGateway starts another gateway of a stack, and returns a stranger's connection to it.
 func startFarGateway(t *testing.T, s *stack) *grpc.ClientConn {
-	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.In(t).Get(net.Listen("tcp", "127.0.0.1:0"))
 	waittest.Run(t, func(ctx context.Context) error {
 		cfg := Config{NATS: s.nats, Key: testKey, Listen: "0.0.0.0:2379", ProgressInterval: time.Minute, Logger: slog.New(slog.DiscardHandler)}
 		return serve(ctx, cfg, farListener{l})
 	})
-	conn := must.Get(grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
+	conn := must.In(t).Get(grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
@@ -73,7 +73,7 @@ func TestProtectedModeRefusesEveryCall(t *testing.T) {
 			"add user": must.Err(pb.NewAuthClient(conn).UserAdd(ctx, &pb.AuthUserAddRequest{Name: "root"})),
 			"log in":   must.Err(pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: "root"})),
 			"lock":     must.Err(v3lockpb.NewLockClient(conn).Lock(ctx, &v3lockpb.LockRequest{Name: []byte("a")})),
-			"snapshot": must.Err(must.Get(pb.NewMaintenanceClient(conn).Snapshot(ctx, &pb.SnapshotRequest{})).Recv()),
+			"snapshot": must.Err(must.In(t).Get(pb.NewMaintenanceClient(conn).Snapshot(ctx, &pb.SnapshotRequest{})).Recv()),
 			"watch":    watchErr,
 		} {
 			if !errors.Is(err, errProtected) {

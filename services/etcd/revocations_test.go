@@ -34,14 +34,14 @@ func (f onWrite) Write(p []byte) (int, error) {
 // The node fails until the gateway has warned of that. It then sends its lists, or refuses as 0.7.0 does.
 func TestGatewayWaitsForTheRevocations(t *testing.T) {
 	t.Parallel()
-	ca := must.Get(authority.Create(t.TempDir(), false))
-	files := must.Get(ca.Issue(authority.Request{Kind: certs.Gateway, Name: "etcd-1", Hosts: []string{"127.0.0.1"}}, true))
-	must.Get(ca.Issue(authority.Request{Kind: certs.User, Name: "bad"}, true))
+	ca := must.In(t).Get(authority.Create(t.TempDir(), false))
+	files := must.In(t).Get(ca.Issue(authority.Request{Kind: certs.Gateway, Name: "etcd-1", Hosts: []string{"127.0.0.1"}}, true))
+	must.In(t).Get(ca.Issue(authority.Request{Kind: certs.User, Name: "bad"}, true))
 	revoking := func(names ...string) *certs.Source {
 		path, _, err := ca.Revoke(names...)
 		must.OK(t, err)
 		files.CRL = must.TempFile(t, "crl.pem", must.ReadFile(t, path))
-		return must.Get(files.Load(slog.New(slog.DiscardHandler)))
+		return must.In(t).Get(files.Load(slog.New(slog.DiscardHandler)))
 	}
 	gateways := map[bool]*certs.Source{false: revoking(), true: revoking()}
 	node := revoking("bad")
@@ -66,13 +66,13 @@ func TestGatewayWaitsForTheRevocations(t *testing.T) {
 }
 
 func TestGatewayDoesNotWaitForRevocationsThatItsHubDenies(t *testing.T) {
-	ca := must.Get(authority.Create(t.TempDir(), false))
-	files := must.Get(ca.Issue(authority.Request{Kind: certs.Gateway, Name: "etcd-1", Hosts: []string{"127.0.0.1"}}, true))
+	ca := must.In(t).Get(authority.Create(t.TempDir(), false))
+	files := must.In(t).Get(ca.Issue(authority.Request{Kind: certs.Gateway, Name: "etcd-1", Hosts: []string{"127.0.0.1"}}, true))
 	path, _, err := ca.Revoke()
 	must.OK(t, err)
 	files.CRL = path
 	denied := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"kv.admin.>"}}}
-	hub := must.Get(server.NewServer(&server.Options{
+	hub := must.In(t).Get(server.NewServer(&server.Options{
 		Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, NoAuthUser: "gateway", Users: []*server.User{{Username: "gateway", Permissions: denied}},
 	}))
 	hub.Start()
@@ -84,7 +84,7 @@ func TestGatewayDoesNotWaitForRevocationsThatItsHubDenies(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context()) // a deadline would replace the client's timeout
 	defer time.AfterFunc(time.Minute, cancel).Stop()
 	log := slog.New(slog.DiscardHandler)
-	followRevocations(ctx, Config{Certs: must.Get(files.Load(log)), Logger: log}, st)
+	followRevocations(ctx, Config{Certs: must.In(t).Get(files.Load(log)), Logger: log}, st)
 	if ctx.Err() != nil {
 		t.Error("the gateway keeps waiting")
 	}

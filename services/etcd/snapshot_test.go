@@ -125,13 +125,13 @@ func TestWhoMaySaveSnapshots(t *testing.T) {
 	s, ctx := startStack(t), testContext(t)
 	addUsers(t, s.etcd)
 	for _, role := range []string{auth.BackupRole, "all"} {
-		must.Get(s.etcd.RoleAdd(ctx, role))
+		must.In(t).Get(s.etcd.RoleAdd(ctx, role))
 	}
-	must.Get(s.etcd.RoleGrantPermission(ctx, "all", "\x00", "\x00", clientv3.PermissionType(clientv3.PermRead)))
+	must.In(t).Get(s.etcd.RoleGrantPermission(ctx, "all", "\x00", "\x00", clientv3.PermissionType(clientv3.PermRead)))
 	for name, roles := range map[string][]string{"job": {auth.BackupRole, "all"}, "reader": {"all"}, "partial": {auth.BackupRole, "ann"}} {
 		addUser(t, s.etcd, name)
 		for _, role := range roles {
-			must.Get(s.etcd.UserGrantRole(ctx, name, role))
+			must.In(t).Get(s.etcd.UserGrantRole(ctx, name, role))
 		}
 	}
 	enable(t, s.etcd)

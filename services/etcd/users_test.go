@@ -22,7 +22,7 @@ import (
 // addUser adds a user whose password is the name. On a very slow machine, a hash at the default cost outlasts the request.
 func addUser(t *testing.T, c *clientv3.Client, name string) {
 	t.Helper()
-	hash := base64.StdEncoding.EncodeToString(must.Get(bcrypt.GenerateFromPassword([]byte(name), bcrypt.MinCost)))
+	hash := base64.StdEncoding.EncodeToString(must.In(t).Get(bcrypt.GenerateFromPassword([]byte(name), bcrypt.MinCost)))
 	must.OK(t, must.Err(clientv3.RetryAuthClient(c).UserAdd(testContext(t), &pb.AuthUserAddRequest{Name: name, HashedPassword: hash})))
 }
 

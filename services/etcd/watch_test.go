@@ -152,7 +152,7 @@ func TestJSONWatchReadsRequestsAfterResponding(t *testing.T) {
 	later, send := io.Pipe()
 	context.AfterFunc(ctx, func() { later.CloseWithError(ctx.Err()) })
 	body := io.MultiReader(strings.NewReader(create), later)
-	request := must.Get(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v3/watch", body))
+	request := must.In(t).Get(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v3/watch", body))
 	resp, err := http.DefaultClient.Do(request)
 	must.OK(t, err)
 	defer func() { must.OK(t, resp.Body.Close()) }()

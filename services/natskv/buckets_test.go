@@ -97,7 +97,7 @@ func TestDeletionsAndPurgesAreAnsweredAfterTheirLastStep(t *testing.T) {
 	for operation, want := range map[string]string{"DELETE": `"success":true`, "PURGE": `"purged":99998`} {
 		node := steppingNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}, make(chan func(), 1)}
 		nc := serveNode(t, node, NewMetrics())
-		replies := must.Get(nc.SubscribeSync(nats.NewInbox()))
+		replies := must.In(t).Get(nc.SubscribeSync(nats.NewInbox()))
 		must.OK(t, nc.PublishRequest("$JS.API.STREAM."+operation+".KV_b", replies.Subject, nil))
 		for step := range 3 {
 			finish := <-node.steps
@@ -107,7 +107,7 @@ func TestDeletionsAndPurgesAreAnsweredAfterTheirLastStep(t *testing.T) {
 			}
 			finish()
 		}
-		if reply := string(must.Get(replies.NextMsg(time.Minute)).Data); !strings.Contains(reply, want) {
+		if reply := string(must.In(t).Get(replies.NextMsg(time.Minute)).Data); !strings.Contains(reply, want) {
 			t.Errorf("%s: the reply is %s, want %s", operation, reply, want)
 		}
 	}

@@ -29,7 +29,7 @@ func TestLostWritesAreCountedAndLogged(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(s.Metrics.lost, s.Metrics.unconfirmed)
 	for i, want := range []float64{2, 1} {
-		if got := must.Get(registry.Gather())[i]; got.Metric[0].Counter.GetValue() != want {
+		if got := must.In(t).Get(registry.Gather())[i]; got.Metric[0].Counter.GetValue() != want {
 			t.Errorf("%v, want %v", got, want)
 		}
 	}

@@ -28,9 +28,9 @@ func (purgingNode) ClusterVersion() uint32 { return 8 }
 func (n purgingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	switch m.Subject {
 	case api.SubjectBucketList:
-		done(&nats.Msg{Data: must.Get(proto.Marshal(&kvpb.BucketListResponse{Revision: n.Revision()}))})
+		done(&nats.Msg{Data: must.OrPanic(proto.Marshal(&kvpb.BucketListResponse{Revision: n.Revision()}))})
 	case api.SubjectBucketWrite:
-		done(&nats.Msg{Data: must.Get(proto.Marshal(&kvpb.BucketWriteResponse{Revision: n.Revision()}))})
+		done(&nats.Msg{Data: must.OrPanic(proto.Marshal(&kvpb.BucketWriteResponse{Revision: n.Revision()}))})
 	case api.SubjectBucketPurge:
 		step := purgeStep{new(kvpb.BucketPurgeRequest), done}
 		_ = proto.Unmarshal(m.Data, step.BucketPurgeRequest) // the test checks the fields
@@ -53,7 +53,7 @@ func servePurges(t *testing.T) (node purgingNode, send func(*nats.Msg), replies 
 	t.Helper()
 	node = purgingNode{&fakeNode{revision: 7, feeds: make(chan func(*nats.Msg), 1000)}, make(chan purgeStep, 10)}
 	nc := serveNode(t, node, NewMetrics())
-	replies = must.Get(nc.SubscribeSync(nats.NewInbox()))
+	replies = must.In(t).Get(nc.SubscribeSync(nats.NewInbox()))
 	return node, func(m *nats.Msg) {
 		m.Reply = replies.Subject
 		must.OK(t, nc.PublishMsg(m))
@@ -66,7 +66,7 @@ func purgeRequest(body string) *nats.Msg {
 
 func mustSucceed(t *testing.T, replies *nats.Subscription) {
 	t.Helper()
-	if reply := string(must.Get(replies.NextMsg(patience)).Data); strings.Contains(reply, `"error"`) {
+	if reply := string(must.In(t).Get(replies.NextMsg(patience)).Data); strings.Contains(reply, `"error"`) {
 		t.Fatalf("the reply is %s", reply)
 	}
 }

@@ -180,10 +180,10 @@ func TestCompactionDuringInitialValues(t *testing.T) {
 		node.put(key, int64(i+1))
 	}
 	nc := serve(t, node)
-	entries := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	entries := must.In(t).Get(nc.SubscribeSync(nc.NewInbox()))
 	ask(t, nc, "$JS.API.CONSUMER.CREATE.KV_b.c", fmt.Sprintf(`{"stream_name":"KV_b","config":{"deliver_policy":"last_per_subject","deliver_subject":%q}}`, entries.Subject))
 	for _, key := range keys {
-		m := must.Get(entries.NextMsg(patience))
+		m := must.In(t).Get(entries.NextMsg(patience))
 		if m.Subject != "$KV.b."+key {
 			t.Fatalf("got %s %v, want %s", m.Subject, m.Header, key)
 		}

@@ -85,7 +85,7 @@ func TestRestoreOnce(t *testing.T) {
 	if p.Revision != done.Next || p.Compacted != p.Revision || !s.Admitted || member.State != rules.StateMember || len(p.Roster.Removed) != 2 {
 		t.Errorf("revision %d, compacted %d, membership %+v", p.Revision, p.Compacted, member)
 	}
-	must.Equal(t, must.Get(st.Log().Term(cluster.RestoredIndex)), uint64(done.Next/100_000)) // the term follows the clock too
+	must.Equal(t, must.In(t).Get(st.Log().Term(cluster.RestoredIndex)), uint64(done.Next/100_000)) // the term follows the clock too
 	if id, _ := badgerstore.Inspect(data); id.ClusterID != cfg.ClusterID() {
 		t.Errorf("cluster %x, want %x", id.ClusterID, cfg.ClusterID())
 	}
@@ -97,10 +97,10 @@ func TestTermFollowsTheClockWithBumpRevision(t *testing.T) {
 	writeBackup(t, file, 3, 10)
 	termAfter := func(flags ...string) uint64 {
 		cfg := Config{Name: "a", DataDir: t.TempDir()}
-		must.Get(restorationOf(t, append(flags, file, "--name=a", "--data-dir", cfg.DataDir)...).Run(t.Context()))
-		st := must.Get(cluster.NewView(cfg.clusterOptions()).Open()).Store
+		must.In(t).Get(restorationOf(t, append(flags, file, "--name=a", "--data-dir", cfg.DataDir)...).Run(t.Context()))
+		st := must.In(t).Get(cluster.NewView(cfg.clusterOptions()).Open()).Store
 		defer st.Close()
-		return must.Get(st.Log().Term(cluster.RestoredIndex))
+		return must.In(t).Get(st.Log().Term(cluster.RestoredIndex))
 	}
 	terms := []uint64{termAfter(), termAfter("--bump-revision=0"), termAfter("--bump-revision=1000000000000000"), termAfter()}
 	if !slices.IsSorted(terms) {
@@ -165,5 +165,5 @@ func TestDryRunNeedsNoDataDirectory(t *testing.T) {
 	done, err := restorationOf(t, file, "--dry-run", "--name=n", "--data-dir", filepath.Join(parent, "new", "data")).Run(t.Context())
 	must.OK(t, err)
 	must.Equal(t, done.Keys, 3)
-	must.Equal(t, len(must.Get(os.ReadDir(parent))), 0)
+	must.Equal(t, len(must.In(t).Get(os.ReadDir(parent))), 0)
 }

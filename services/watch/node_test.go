@@ -90,7 +90,7 @@ func startNode(t testing.TB) *node {
 			t.Fatal(err)
 		}
 	}
-	must.Get(must.Get(bus.Service()).Subscribe(natsbus.As("*")+api.SubjectRangeAt, n.rangeAt))
+	must.In(t).Get(must.In(t).Get(bus.Service()).Subscribe(natsbus.As("*")+api.SubjectRangeAt, n.rangeAt))
 	return n
 }
 

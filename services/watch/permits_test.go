@@ -136,15 +136,15 @@ func TestPermits(t *testing.T) {
 
 func TestRateLimit(t *testing.T) {
 	n := startNode(t)
-	nc := must.Get(n.bus.Service())
+	nc := must.In(t).Get(n.bus.Service())
 	var limited atomic.Pointer[kvpb.AuthStatusResponse]
-	must.Get(nc.Subscribe(natsbus.As("*")+api.SubjectRange, func(m *nats.Msg) { _ = m.Respond(nil) }))
-	must.Get(nc.Subscribe(natsbus.As("*")+api.SubjectAuthStatus, func(m *nats.Msg) {
+	must.In(t).Get(nc.Subscribe(natsbus.As("*")+api.SubjectRange, func(m *nats.Msg) { _ = m.Respond(nil) }))
+	must.In(t).Get(nc.Subscribe(natsbus.As("*")+api.SubjectAuthStatus, func(m *nats.Msg) {
 		status := proto.CloneOf(limited.Load())
 		if principal, _ := natsbus.Sender(m.Subject); principal != status.User {
 			status.Limits = nil
 		}
-		_ = m.Respond(must.Get(proto.Marshal(status)))
+		_ = m.Respond(must.In(t).Get(proto.Marshal(status)))
 	}))
 	start(t, n, "watch-1", 0)
 	throttled := func(nc *nats.Conn, subject string) bool {

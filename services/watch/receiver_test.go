@@ -32,16 +32,16 @@ type receiver struct {
 }
 
 func startReceiver(t testing.TB, bus *natsbus.ClientBus, revision int64) *receiver {
-	r := &receiver{clients: bus, conn: must.Get(bus.Internal())}
+	r := &receiver{clients: bus, conn: must.In(t).Get(bus.Internal())}
 	r.reset(revision)
-	r.route = must.Get(bus.OpenEventRoute(t.Context(), func() {}))
+	r.route = must.In(t).Get(bus.OpenEventRoute(t.Context(), func() {}))
 	t.Cleanup(r.route.Close)
-	must.Get(r.conn.Subscribe(delivery.SubjectOffer("node-1"), func(m *nats.Msg) {
+	must.In(t).Get(r.conn.Subscribe(delivery.SubjectOffer("node-1"), func(m *nats.Msg) {
 		var offer delivery.Offer
 		must.OK(t, json.Unmarshal(m.Data, &offer))
 		r.update(func(now fanout.Instant) { r.rules.Offer(offer, now) })
 	}))
-	must.Get(r.conn.Subscribe(delivery.SubjectBatch("node-1"), func(m *nats.Msg) {
+	must.In(t).Get(r.conn.Subscribe(delivery.SubjectBatch("node-1"), func(m *nats.Msg) {
 		batch, messages, err := delivery.ParseBatch(m.Data)
 		must.OK(t, err)
 		r.deliver(batch, messages)
@@ -94,7 +94,7 @@ func (r *receiver) step(now fanout.Instant) {
 		r.answering = name
 		_ = r.clients.AnswerAt([]string{api.SubjectHistory, api.SubjectHistory + ".>", api.SubjectSync, api.SubjectSync + ".>"}, name)
 	}
-	_ = r.conn.Publish(delivery.SubjectPoll, must.Get(json.Marshal(poll)))
+	_ = r.conn.Publish(delivery.SubjectPoll, must.OrPanic(json.Marshal(poll)))
 }
 
 func (r *receiver) deliver(batch *delivery.Batch, messages []delivery.Message) {

@@ -124,12 +124,12 @@ func TestPausedFanOut(t *testing.T) {
 func TestStopIsTold(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	offers := must.Get(n.conn.SubscribeSync(delivery.SubjectOffer("node-1")))
+	offers := must.In(t).Get(n.conn.SubscribeSync(delivery.SubjectOffer("node-1")))
 	stop := start(t, n, "watch-1", 0)
 	waittest.Until(t, "the node to choose it", func() bool { return n.fanOut() != "" })
 	stop()
 	for offer := (delivery.Offer{}); !offer.Stopping; {
-		must.OK(t, json.Unmarshal(must.Get(offers.NextMsg(patience)).Data, &offer))
+		must.OK(t, json.Unmarshal(must.In(t).Get(offers.NextMsg(patience)).Data, &offer))
 	}
 }
 

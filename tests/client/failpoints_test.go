@@ -53,7 +53,7 @@ func TestUnlockDoesNotTakeItsDeletionForALoss(t *testing.T) {
 func TestGapDuringACatchUp(t *testing.T) {
 	f := newFan(t)
 	c := f.b.client()
-	w := must.Get(c.Watch(deadline(t), client.Prefix("/db/")))
+	w := must.In(t).Get(c.Watch(deadline(t), client.Prefix("/db/")))
 	defer w.Close()
 	answer := failpoint.Hold(t, failpoint.CatchUpAnswered)
 	f.commit(true, "/db/a")
@@ -61,7 +61,7 @@ func TestGapDuringACatchUp(t *testing.T) {
 	waittest.Until(t, "the answer", answer.Reached)
 
 	// Both watches share a subscription, so the first has been given what the witness has finished.
-	witness := must.Get(c.Watch(deadline(t), client.Prefix("/db/")))
+	witness := must.In(t).Get(c.Watch(deadline(t), client.Prefix("/db/")))
 	defer witness.Close()
 	f.commit(true, "/db/c")
 	f.commit(false, "/db/d")
@@ -77,7 +77,7 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			store, ctx := kvorumtest.Start(t, kvorumtest.Nodes(3)), deadline(t)
 			c := store.Client()
 			session := func() *client.Session {
-				s := must.Get(c.NewSession(ctx, client.SessionTTL(patience)))
+				s := must.In(t).Get(c.NewSession(ctx, client.SessionTTL(patience)))
 				t.Cleanup(func() { s.Close(ctx) })
 				return s
 			}
@@ -85,18 +85,18 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			if _, ok, err := holder.TryLock(ctx); !ok {
 				t.Fatalf("the lock is not free: %v", err)
 			}
-			replies := must.Get(c.Conn().SubscribeSync(nats.NewInbox()))
+			replies := must.In(t).Get(c.Conn().SubscribeSync(nats.NewInbox()))
 			request := &nats.Msg{
 				Subject: api.SubjectCampaign, Reply: replies.Subject,
 				// Without Request-Ordered, a follower would repeat the request itself.
 				Header: headers(api.HeaderContentType, api.ContentProtobuf, api.HeaderMsgID, "contender", api.HeaderOrdered, "true"),
-				Data:   must.Get(proto.Marshal(&kvpb.LockRequest{Name: []byte(name), Lease: contender.Lease(), WaitMillis: api.MaxWaitMillis})),
+				Data:   must.In(t).Get(proto.Marshal(&kvpb.LockRequest{Name: []byte(name), Lease: contender.Lease(), WaitMillis: api.MaxWaitMillis})),
 			}
 			held, leader := failpoint.Hold(t, point), store.Leader()
 			must.OK(t, c.Conn().PublishMsg(request))
 			waittest.Until(t, "the request", func() bool {
 				if refusals, _, _ := replies.Pending(); refusals > 0 && !held.Reached() { // during an election
-					must.Get(replies.NextMsgWithContext(ctx))
+					must.In(t).Get(replies.NextMsgWithContext(ctx))
 					leader = store.Leader()
 					must.OK(t, c.Conn().PublishMsg(request))
 				}
@@ -108,13 +108,13 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			held.Release()
 			waittest.Until(t, "the wait to be interrupted", failed.Reached)
 			failed.Release()
-			reply := must.Get(replies.NextMsgWithContext(ctx))
+			reply := must.In(t).Get(replies.NextMsgWithContext(ctx))
 			if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Error() != lock.ErrMoved().Error() {
 				t.Fatalf("the former leader answers %v", e)
 			}
 
 			waiting := client.NewMutex(contender, name)
-			place := must.Get(c.Get(ctx, waiting.Key())).CreateRevision
+			place := must.In(t).Get(c.Get(ctx, waiting.Key())).CreateRevision
 			must.OK(t, holder.Unlock(ctx))
 			if fence := mustLock(t, waiting); fence != place {
 				t.Errorf("the fence is %d, and the place was %d", fence, place)
@@ -133,7 +133,7 @@ func TestOrderOfWritesAtAStartingNode(t *testing.T) {
 	defer restarting.Wait()
 	replay := failpoint.Hold(t, failpoint.EndOfReplay)
 	defer replay.Release()
-	nc := must.Get(nats.Connect(store.NodeURL(follower), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
+	nc := must.In(t).Get(nats.Connect(store.NodeURL(follower), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
 		nats.ReconnectWait(10*time.Millisecond), nats.IgnoreDiscoveredServers()))
 	defer nc.Close()
 	restarting.Go(func() { store.Restart(follower) })
@@ -146,8 +146,8 @@ func TestOrderOfWritesAtAStartingNode(t *testing.T) {
 		}
 	}
 	writeMore()
-	revision := must.Get(store.Client().Put(ctx, "/a", []byte("new"))).Revision
-	reply := must.Get(nc.RequestWithContext(ctx, api.SubjectGet+"a", nil))
+	revision := must.In(t).Get(store.Client().Put(ctx, "/a", []byte("new"))).Revision
+	reply := must.In(t).Get(nc.RequestWithContext(ctx, api.SubjectGet+"a", nil))
 	if string(reply.Data) != "new" {
 		t.Fatalf("a read after revision %d returns %q, with the headers %v", revision, reply.Data, reply.Header)
 	}

@@ -19,7 +19,7 @@ func TestOptionsOfReads(t *testing.T) {
 	c, ctx := kvorumtest.Start(t).Client(), deadline(t)
 	var revisions []int64
 	for i, key := range []string{"/a", "/b", "/c", "/a"} {
-		revisions = append(revisions, must.Get(c.Put(ctx, key, fmt.Append(nil, i))).Revision)
+		revisions = append(revisions, must.In(t).Get(c.Put(ctx, key, fmt.Append(nil, i))).Revision)
 	}
 	for want, option := range map[string]client.ReadOption{
 		"/a= /b= /c= ": client.KeysOnly(),
@@ -28,7 +28,7 @@ func TestOptionsOfReads(t *testing.T) {
 		"/a=3 /c=2 ":   client.ModifiedBetween(revisions[2], revisions[3]),
 	} {
 		got := ""
-		for _, kv := range must.Get(c.Range(ctx, client.All(), option)).KVs {
+		for _, kv := range must.In(t).Get(c.Range(ctx, client.All(), option)).KVs {
 			got += fmt.Sprintf("%s=%s ", kv.Key, kv.Value)
 		}
 		if got != want {
@@ -36,7 +36,7 @@ func TestOptionsOfReads(t *testing.T) {
 		}
 	}
 
-	w := must.Get(c.Watch(ctx, client.All(), client.Since(api.Position{Revision: revisions[1]})))
+	w := must.In(t).Get(c.Watch(ctx, client.All(), client.Since(api.Position{Revision: revisions[1]})))
 	defer w.Close()
 	expect(t, w, fmt.Sprint(revisions[2], " /c"), fmt.Sprint(revisions[3], " /a"))
 
@@ -56,15 +56,15 @@ func TestOptionsOfReads(t *testing.T) {
 func TestOptionsOfWrites(t *testing.T) {
 	t.Parallel()
 	c, ctx := kvorumtest.Start(t).Client(), deadline(t)
-	s := must.Get(c.NewSession(ctx, client.SessionTTL(patience)))
-	must.Get(c.Put(ctx, "/k", nil, client.WithLease(s.Lease())))
-	must.Get(c.Put(ctx, "/k", []byte("changed"), client.KeepLease()))
-	if kv := must.Get(c.Get(ctx, "/k")); kv.Lease != s.Lease() || string(kv.Value) != "changed" {
+	s := must.In(t).Get(c.NewSession(ctx, client.SessionTTL(patience)))
+	must.In(t).Get(c.Put(ctx, "/k", nil, client.WithLease(s.Lease())))
+	must.In(t).Get(c.Put(ctx, "/k", []byte("changed"), client.KeepLease()))
+	if kv := must.In(t).Get(c.Get(ctx, "/k")); kv.Lease != s.Lease() || string(kv.Value) != "changed" {
 		t.Errorf("the key is %+v, want the lease %d", kv, s.Lease())
 	}
 	slot := client.NewSemaphore(s, "/jobs", 2, client.SemaphoreHolder("worker-7"))
-	must.Get(slot.Lock(ctx))
-	if value := must.Get(c.Get(ctx, slot.Key())).Value; !strings.Contains(string(value), "worker-7") {
+	must.In(t).Get(slot.Lock(ctx))
+	if value := must.In(t).Get(c.Get(ctx, slot.Key())).Value; !strings.Contains(string(value), "worker-7") {
 		t.Errorf("the slot's value is %q", value)
 	}
 }
@@ -73,11 +73,11 @@ func TestBucketOwnedKeysEndWithTheirBucket(t *testing.T) {
 	t.Parallel()
 	c, ctx := kvorumtest.Start(t).Client(), deadline(t)
 	must.OK(t, c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b"}, new(kvpb.BucketResponse)))
-	must.Get(c.Put(ctx, "/b/adopted", nil))
-	must.Get(c.Put(ctx, "/b/put", nil, client.WithBucketOwned()))
-	must.Get(c.Txn().Then(client.Put("/b/txn", nil, client.WithBucketOwned())).Commit(ctx))
+	must.In(t).Get(c.Put(ctx, "/b/adopted", nil))
+	must.In(t).Get(c.Put(ctx, "/b/put", nil, client.WithBucketOwned()))
+	must.In(t).Get(c.Txn().Then(client.Put("/b/txn", nil, client.WithBucketOwned())).Commit(ctx))
 	must.OK(t, c.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, new(kvpb.BucketPurgeResponse)))
-	if left := must.Get(c.Range(ctx, client.Prefix("/b/"))).KVs; len(left) != 1 || left[0].Key != "/b/adopted" {
+	if left := must.In(t).Get(c.Range(ctx, client.Prefix("/b/"))).KVs; len(left) != 1 || left[0].Key != "/b/adopted" {
 		t.Errorf("the bucket's deletion leaves %+v", left)
 	}
 }
@@ -88,7 +88,7 @@ func TestPageLimitAndTraceAreSent(t *testing.T) {
 	const trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	f := newFan(t)
 	sent := make(chan *nats.Msg, 64)
-	must.Get(f.b.nc.ChanSubscribe(api.SubjectHistory, sent))
+	must.In(t).Get(f.b.nc.ChanSubscribe(api.SubjectHistory, sent))
 	must.OK(t, f.b.nc.Flush())
 	for _, err := range f.b.client().History(client.Traced(deadline(t), trace), client.All(), 1, client.PageLimit(7)) {
 		must.OK(t, err)

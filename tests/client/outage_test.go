@@ -70,7 +70,7 @@ func TestWriteStaysOutOfTheReconnectBuffer(t *testing.T) {
 	b := newBus(t)
 	puts := b.serve("kv.put.*", func(_ int, m *nats.Msg) *nats.Msg { return ok(m) })
 	line := relay.Start(t, b.server.Addr().String(), relay.Link{})
-	nc := must.Get(nats.Connect(line.Address, nats.Timeout(time.Minute), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond)))
+	nc := must.In(t).Get(nats.Connect(line.Address, nats.Timeout(time.Minute), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond)))
 	defer nc.Close()
 	c := client.New(nc)
 	must.OK(t, must.Err(c.Put(deadline(t), "/before", nil)))

@@ -33,11 +33,11 @@ func (tlsDialer) SkipTLSHandshake() bool { return true }
 
 // newTLSBus starts a server that begins with the TLS handshake, and returns the roots that trust it.
 func newTLSBus(t *testing.T, config *tls.Config) (*bus, *x509.CertPool) {
-	ca := must.Get(authority.Create(t.TempDir(), false))
-	files := must.Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
-	config.Certificates = []tls.Certificate{must.Get(tls.LoadX509KeyPair(files.Cert, files.Key))}
+	ca := must.In(t).Get(authority.Create(t.TempDir(), false))
+	files := must.In(t).Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
+	config.Certificates = []tls.Certificate{must.In(t).Get(tls.LoadX509KeyPair(files.Cert, files.Key))}
 	s := natstest.Start(t, &server.Options{TLSConfig: config, TLSHandshakeFirst: true, TLSTimeout: waittest.Timeout.Seconds()})
-	return &bus{t: t, server: s}, must.Get(must.Get(files.Load(slog.Default())).Roots())
+	return &bus{t: t, server: s}, must.In(t).Get(must.In(t).Get(files.Load(slog.Default())).Roots())
 }
 
 func TestRefusedCertificateIsNamedWhileReconnecting(t *testing.T) {

@@ -32,7 +32,9 @@ func TestSessionEndsWhenAnotherStoreAnswers(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, cl := bounded(t), c.Client()
-	newSession := func(ttl time.Duration) *client.Session { return must.Get(cl.NewSession(ctx, client.SessionTTL(ttl))) }
+	newSession := func(ttl time.Duration) *client.Session {
+		return must.In(t).Get(cl.NewSession(ctx, client.SessionTTL(ttl)))
+	}
 	uses := map[string]func(*client.Session) error{
 		"lock": func(s *client.Session) error { return must.Err(client.NewMutex(s, "/lock").Lock(ctx)) },
 		"slot": func(s *client.Session) error { return must.Err(client.NewSemaphore(s, "/slot", 1).Lock(ctx)) },
@@ -71,14 +73,14 @@ func TestSkippedRevisionsCannotBeRead(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, cl, k := bounded(t), c.Client(), commandLine{t, c}
 	k.ok("retain", "/app/", "--versions", "20")
-	put := func(value string) int64 { return must.Get(cl.Put(ctx, "/app/host", []byte(value))).Revision }
+	put := func(value string) int64 { return must.In(t).Get(cl.Put(ctx, "/app/host", []byte(value))).Revision }
 	var kept, skipped []int64
 	for i := range 2 {
 		kept = append(kept, put(fmt.Sprint(i)))
 		restore := saveBackup(t, c)
 		lost := put("lost")
 		restore()
-		skipped = append(skipped, lost, must.Get(cl.Range(ctx, client.All())).Revision-1)
+		skipped = append(skipped, lost, must.In(t).Get(cl.Range(ctx, client.All())).Revision-1)
 	}
 	put("now")
 
@@ -95,8 +97,8 @@ func TestSkippedRevisionsCannotBeRead(t *testing.T) {
 		must.Equal(t, api.KindOf(err), api.KindCompacted)
 	}
 	for i, revision := range kept {
-		must.Equal(t, string(must.Get(cl.GetAt(ctx, "/app/host", client.Moment{Revision: revision})).Value), fmt.Sprint(i))
+		must.Equal(t, string(must.In(t).Get(cl.GetAt(ctx, "/app/host", client.Moment{Revision: revision})).Value), fmt.Sprint(i))
 	}
-	must.Equal(t, len(must.Get(cl.Versions(ctx, client.Key("/app/host"), client.VersionsQuery{})).Events), 3)
-	must.Equal(t, string(must.Get(cl.Get(ctx, "/app/host")).Value), "now")
+	must.Equal(t, len(must.In(t).Get(cl.Versions(ctx, client.Key("/app/host"), client.VersionsQuery{})).Events), 3)
+	must.Equal(t, string(must.In(t).Get(cl.Get(ctx, "/app/host")).Value), "now")
 }

@@ -113,7 +113,7 @@ func (b *bucketTest) verifies(location string, keys int, revision int64, flags .
 // objects returns the bucket's contents by name.
 func (b *bucketTest) objects() map[string][]byte {
 	all := map[string][]byte{}
-	for _, key := range must.Get(b.s3.Backend.Keys("")) {
+	for _, key := range must.In(b).Get(b.s3.Backend.Keys("")) {
 		if content, err := b.s3.Backend.Get(key); err == nil { // the writer may have removed it
 			all[key] = content
 		}
@@ -160,7 +160,7 @@ func TestFailingBaseIsLoud(t *testing.T) {
 	serves := func(path, want string) {
 		t.Helper()
 		b.cluster.Until(path+" has "+want, func(ctx context.Context) bool {
-			response, err := http.DefaultClient.Do(must.Get(http.NewRequestWithContext(ctx, http.MethodGet, address+path, nil)))
+			response, err := http.DefaultClient.Do(must.In(t).Get(http.NewRequestWithContext(ctx, http.MethodGet, address+path, nil)))
 			if err != nil {
 				return false
 			}

@@ -74,7 +74,7 @@ func TestCounterAcrossFailovers(t *testing.T) {
 	callers.Wait()
 
 	var total int64
-	must.Get(fmt.Sscan(string(must.Get(cl.Get(ctx, "/n")).Value), &total))
+	must.In(t).Get(fmt.Sscan(string(must.In(t).Get(cl.Get(ctx, "/n")).Value), &total))
 	if least := acknowledged.Load(); total < least || total > least+unknown.Load() {
 		t.Errorf("the total is %d after %d acknowledged and %d unknown increments", total, least, unknown.Load())
 	}

@@ -194,7 +194,7 @@ func TestAllDamaged(t *testing.T) {
 			t.Errorf("the status of %s: %v", p.Name, s)
 		}
 		// Other nodes would get a client's writes in turns, which changes their order.
-		reply := must.Get(c.ClientOf(i).Conn().RequestWithContext(ctx, api.SubjectPut+"a", nil))
+		reply := must.In(t).Get(c.ClientOf(i).Conn().RequestWithContext(ctx, api.SubjectPut+"a", nil))
 		if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Kind != api.KindUnavailable {
 			t.Errorf("a put at %s: %v", p.Name, e)
 		}

@@ -24,7 +24,7 @@ func TestDataDirectoryOfAnotherUser(t *testing.T) {
 	dir := t.TempDir()
 	harness.Output(t, exec.Command("sh", "-ec", `cd "$1"; cp "$2/kvorum" "$2/kvorum-node" "$2/kvorum-watch" .; mkdir data
 		./kvorum --server "$3" snapshot save backup; echo 0123456789abcdef0123456789abcdef >secret; chmod -R a=rX,u+w ..`,
-		"sh", dir, must.Get(filepath.Abs(harness.Bin())), c.URLs[0]))
+		"sh", dir, must.In(t).Get(filepath.Abs(harness.Bin())), c.URLs[0]))
 	ports := harness.FreePorts(t, 3)
 	node := " --data-dir data --name a --peers a=" + ports[0]
 	for _, line := range []string{

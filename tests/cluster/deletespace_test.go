@@ -117,7 +117,7 @@ func TestPostponedExpiryIsLogged(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})
 	f := &retainedFill{t, bounded(t), c, c.Client(), nil}
-	lease := must.Get(f.cl.GrantLease(f.ctx, 10*time.Second))
+	lease := must.In(t).Get(f.cl.GrantLease(f.ctx, 10*time.Second))
 	filled := make(chan struct{})
 	go func() {
 		defer close(filled)

@@ -32,12 +32,12 @@ func (anyFanOut) Met(busidentity.Identity) {}
 // observe joins the bus as a fan-out does, and returns a connection in the internal account.
 func observe(t *testing.T, fanout *harness.Process) *nats.Conn {
 	t.Helper()
-	bus := must.Get(natsbus.StartClient(natsbus.ClientConfig{
+	bus := must.In(t).Get(natsbus.StartClient(natsbus.ClientConfig{
 		Name: "observer", ClusterName: "kvorum", RouteListen: "127.0.0.1:0", Routes: strings.Split(fanout.Flag("--routes"), ","),
 		Secret: string(must.ReadFile(t, fanout.Flag("--secret-file"))), Cluster: anyFanOut{},
 	}))
 	t.Cleanup(bus.Close)
-	return must.Get(bus.Internal())
+	return must.In(t).Get(bus.Internal())
 }
 
 // The fan-out gets events without polling for each.
@@ -45,15 +45,15 @@ func TestFanoutStreams(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Fanouts: 1})
 	ctx, cl, fanout := bounded(t), c.Client(), c.Fanouts[0]
-	polls := must.Get(observe(t, fanout).SubscribeSync(feed.SubjectLeader))
-	w := must.Get(cl.Watch(ctx, client.Key("/a")))
-	must.Get(polls.NextMsgWithContext(ctx)) // the observer has a route to the fan-out
+	polls := must.In(t).Get(observe(t, fanout).SubscribeSync(feed.SubjectLeader))
+	w := must.In(t).Get(cl.Watch(ctx, client.Key("/a")))
+	must.In(t).Get(polls.NextMsgWithContext(ctx)) // the observer has a route to the fan-out
 	c.Until("far fewer polls than events", func(context.Context) bool {
 		const events = 20
 		before, _, _ := polls.Pending()
 		for range events {
-			put := must.Get(cl.Put(ctx, "/a", nil))
-			if got := must.Get(w.Next(ctx)); got.Events[0].KV.ModRevision != put.Revision {
+			put := must.In(t).Get(cl.Put(ctx, "/a", nil))
+			if got := must.In(t).Get(w.Next(ctx)); got.Events[0].KV.ModRevision != put.Revision {
 				t.Fatalf("got %v, want revision %d", got, put.Revision)
 			}
 		}
@@ -68,13 +68,13 @@ func TestBackfillReadsNoValues(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
 	ctx, cl, fanout := bounded(t), c.Client(), c.Fanouts[0]
 	value := bytes.Repeat([]byte("x"), 100_000)
-	revision := must.Get(cl.Put(ctx, "/large", value)).Revision
+	revision := must.In(t).Get(cl.Put(ctx, "/large", value)).Revision
 	fanout.Restart()
 	observer := observe(t, fanout)
-	polls, reads := must.Get(observer.SubscribeSync(feed.SubjectLeader)), must.Get(observer.SubscribeSync(feed.SubjectAny))
+	polls, reads := must.In(t).Get(observer.SubscribeSync(feed.SubjectLeader)), must.In(t).Get(observer.SubscribeSync(feed.SubjectAny))
 	must.OK(t, observer.Flush())
 	for range 2 { // the second poll is sent after both subscriptions have reached the fan-out
-		must.Get(polls.NextMsgWithContext(ctx))
+		must.In(t).Get(polls.NextMsgWithContext(ctx))
 	}
 
 	since := position.Wire(api.End(revision - 1))
@@ -85,15 +85,15 @@ func TestBackfillReadsNoValues(t *testing.T) {
 	})
 	var page kvpb.FeedResponse
 	for len(page.Events) == 0 {
-		m := must.Get(reads.NextMsgWithContext(ctx))
-		reply := must.Get(observer.RequestMsgWithContext(ctx, &nats.Msg{Subject: feed.SubjectLeader, Header: m.Header, Data: m.Data}))
+		m := must.In(t).Get(reads.NextMsgWithContext(ctx))
+		reply := must.In(t).Get(observer.RequestMsgWithContext(ctx, &nats.Msg{Subject: feed.SubjectLeader, Header: m.Header, Data: m.Data}))
 		must.OK(t, proto.Unmarshal(reply.Data, &page))
 	}
 	if kv := page.Events[0].Kv; string(kv.Key) != "/large" || len(kv.Value) > 0 {
 		t.Errorf("the fan-out has read %s with %d bytes, want /large without its value", kv.Key, len(kv.Value))
 	}
-	w := must.Get(cl.Watch(ctx, client.Key("/large"), client.From(revision)))
-	if got := must.Get(w.Next(ctx)).Events[0].KV.Value; !bytes.Equal(got, value) {
+	w := must.In(t).Get(cl.Watch(ctx, client.Key("/large"), client.From(revision)))
+	if got := must.In(t).Get(w.Next(ctx)).Events[0].KV.Value; !bytes.Equal(got, value) {
 		t.Errorf("a watch then gets %d bytes, want %d", len(got), len(value))
 	}
 }

@@ -24,9 +24,9 @@ func TestFolders(t *testing.T) {
 	ctx, root, reader := bounded(t), clientAs(t, c, 0, "root"), clientAs(t, c, 0, "reader")
 	longest := "/a/" + strings.Repeat("l", api.MaxKeyBytes-4) + "/"
 	for _, key := range []string{"/a/", "/a//b", "/a/x-y", "/a/x/", "/a/x/1", "/a/x/2/3", "/a/\xff/k", longest, "/a/gone/k"} {
-		must.Get(root.Put(ctx, key, nil))
+		must.In(t).Get(root.Put(ctx, key, nil))
 	}
-	must.Get(root.Delete(ctx, "/a/gone/k"))
+	must.In(t).Get(root.Delete(ctx, "/a/gone/k"))
 	want := []string{"/a/ false", "/a// true", longest + " true", "/a/x false", "/a/x-y false", "/a/x/ true", "/a/\xff/ true"}
 	check := func(how string, got []string) {
 		t.Helper()
@@ -70,7 +70,7 @@ func TestFolders(t *testing.T) {
 		if page.Continue != "" {
 			body = fmt.Sprintf(`{"folders":true,"max_bytes":1,"continue":%q}`, page.Continue)
 		}
-		must.Get(root.Put(ctx, "/a/z/later", nil))
+		must.In(t).Get(root.Put(ctx, "/a/z/later", nil))
 	}
 	check("kv.list", got)
 

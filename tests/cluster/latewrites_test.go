@@ -30,7 +30,7 @@ import (
 // of the connection, and returns nil if it has succeeded.
 func sendHeld(t *testing.T, nc *nats.Conn, m nats.Msg) (outcome func() error) {
 	m.Reply = nc.NewInbox()
-	replies := must.Get(nc.SubscribeSync(m.Reply))
+	replies := must.In(t).Get(nc.SubscribeSync(m.Reply))
 	must.OK(t, nc.PublishMsg(&m))
 	return func() error {
 		reply, err := replies.NextMsgWithContext(bounded(t))
@@ -69,7 +69,7 @@ func TestLateCopiesAreRefused(t *testing.T) {
 	must.OK(t, must.Err(distant.Put(ctx, "/late/go", []byte("first"))))
 
 	// A paused node holds those of a stock client, through both APIs.
-	must.Get(must.Get(jetstream.New(stock)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "late"}))
+	must.In(t).Get(must.In(t).Get(jetstream.New(stock)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "late"}))
 	held := connect.NATS(t, c.URLs[paused], nats.NoReconnect())
 	c.Nodes[paused].Signal(syscall.SIGSTOP)
 	for _, subject := range []string{"kv.put.late.stock", "$KV.late.bucket"} {
@@ -86,13 +86,13 @@ func TestLateCopiesAreRefused(t *testing.T) {
 
 	c.Nodes[paused].Signal(syscall.SIGCONT)
 	waittest.Until(t, "the paused node to close its connections", held.IsClosed)
-	raw := must.Get(net.Dial("tcp", c.Nodes[leader].Flag("--listen")))
+	raw := must.In(t).Get(net.Dial("tcp", c.Nodes[leader].Flag("--listen")))
 	defer raw.Close()
 	must.OK(t, raw.SetDeadline(time.Now().Add(time.Minute)))
 	frame := <-attempts
 	inbox := strings.Fields(string(frame[bytes.Index(frame, []byte("HPUB")):]))[2]
-	must.Get(fmt.Fprintf(raw, "CONNECT {\"headers\":true}\r\nSUB %s 1\r\n%s", inbox, frame))
-	for in := bufio.NewReader(raw); !strings.HasPrefix(must.Get(in.ReadString('\n')), "HMSG"); {
+	must.In(t).Get(fmt.Fprintf(raw, "CONNECT {\"headers\":true}\r\nSUB %s 1\r\n%s", inbox, frame))
+	for in := bufio.NewReader(raw); !strings.HasPrefix(must.In(t).Get(in.ReadString('\n')), "HMSG"); {
 		continue // until the reply
 	}
 
@@ -106,7 +106,7 @@ func TestLateCopiesAreRefused(t *testing.T) {
 		return err == nil && api.ParseError(reply.Header, reply.Data) == nil
 	})
 	for _, key := range keys {
-		if kv := must.Get(cl.Get(ctx, key)); string(kv.Value) != "second" {
+		if kv := must.In(t).Get(cl.Get(ctx, key)); string(kv.Value) != "second" {
 			t.Errorf("%s is %q again", key, kv.Value)
 		}
 	}

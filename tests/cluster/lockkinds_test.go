@@ -23,7 +23,7 @@ func TestNameIsEitherALockOrASemaphore(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, cl, k := bounded(t), c.Client(), commandLine{t, c}
-	session := must.Get(cl.NewSession(ctx, client.SessionTTL(5*time.Minute)))
+	session := must.In(t).Get(cl.NewSession(ctx, client.SessionTTL(5*time.Minute)))
 	lock, slot := client.NewMutex(session, "/job"), client.NewSemaphore(session, "/job", 1)
 	for _, order := range []struct {
 		first, second lockOrSlot
@@ -33,7 +33,7 @@ func TestNameIsEitherALockOrASemaphore(t *testing.T) {
 		{lock, slot, [][]string{{"lock", "--limit=1"}, {"lock", "--limit=1", "--no-wait"}}, "in use as a lock"},
 		{slot, lock, [][]string{{"lock"}, {"lock", "--no-wait"}}, "in use as a semaphore"},
 	} {
-		fence := must.Get(order.first.Lock(ctx))
+		fence := must.In(t).Get(order.first.Lock(ctx))
 		_, _, tried := order.second.TryLock(ctx)
 		for _, err := range []error{tried, must.Err(order.second.Lock(ctx))} {
 			if !errors.Is(err, client.ErrBadRequest) || !strings.Contains(err.Error(), order.want) {
@@ -45,7 +45,7 @@ func TestNameIsEitherALockOrASemaphore(t *testing.T) {
 				t.Errorf("%q: exit code %d: %s", args, code, stderr)
 			}
 		}
-		must.Equal(t, must.Get(cl.Range(ctx, client.All())).Revision, fence)
+		must.Equal(t, must.In(t).Get(cl.Range(ctx, client.All())).Revision, fence)
 		must.OK(t, order.first.Unlock(ctx))
 	}
 }

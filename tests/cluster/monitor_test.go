@@ -46,7 +46,7 @@ func TestMonitoring(t *testing.T) {
 	if _, err := cl.Sync(bounded(t), client.All()); err != nil { // counted by the fan-out
 		t.Fatal(err)
 	}
-	must.Get(cl.SetQuota(bounded(t), "/limited/", client.QuotaAmounts{Keys: 1}))
+	must.In(t).Get(cl.SetQuota(bounded(t), "/limited/", client.QuotaAmounts{Keys: 1}))
 	documented := documentedMetrics(t)
 	for _, m := range documented {
 		c.Until("docs/reference/metrics.md has "+m+", and a service has it", func(context.Context) bool { // some need an occasion

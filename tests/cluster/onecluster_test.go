@@ -105,7 +105,7 @@ func expectOneCluster(t *testing.T, c *harness.Cluster, want [3]string) {
 	for i, writer := range serving {
 		c.AwaitPut("a write", writer, "/last", []byte{byte(i)})
 		for _, reader := range serving {
-			must.DeepEqual(t, must.Get(reader.Get(bounded(t), "/last")).Value, []byte{byte(i)})
+			must.DeepEqual(t, must.In(t).Get(reader.Get(bounded(t), "/last")).Value, []byte{byte(i)})
 		}
 	}
 }
@@ -138,7 +138,7 @@ func TestRestoreWithoutAMachine(t *testing.T) {
 	first.Restore(append(flags, file)...)
 	first.Restart(flags...)
 	cl := c.ClientOf(0)
-	must.Get(cl.Get(bounded(t), "/ready"))
+	must.In(t).Get(cl.Get(bounded(t), "/ready"))
 	second.Without("--peers")
 	second.Restart("--join", c.URLs[0])
 	awaitVoters(t, c, cl, 2)

@@ -98,7 +98,7 @@ func TestPublicSecretExcludesAuthentication(t *testing.T) {
 			if api.KindOf(err) != api.KindBadRequest || !strings.Contains(err.Error(), "Replace the secret") {
 				t.Fatalf("enabling authentication: %v", err)
 			}
-			must.Equal(t, must.Get(cl.AuthStatus(bounded(t))).GetEnabled(), false)
+			must.Equal(t, must.In(t).Get(cl.AuthStatus(bounded(t))).GetEnabled(), false)
 
 			withPublic := node.Flag("--secret-file")
 			node.Restart("--secret-file", must.TempFile(t, "private", "a-private-secret-of-this-test"))

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-func purgeAndCompact(ctx context.Context, cl *client.Client, key string) {
-	must.Get(cl.Compact(ctx, must.Get(cl.Purge(ctx, client.Key(key))).CompactTo, false))
+func purgeAndCompact(t testing.TB, ctx context.Context, cl *client.Client, key string) {
+	must.In(t).Get(cl.Compact(ctx, must.In(t).Get(cl.Purge(ctx, client.Key(key))).CompactTo, false))
 }
 
 // The batches that a paused fan-out has yet to send can have a value that is purged meanwhile.
@@ -24,15 +24,15 @@ func TestPurgedValueReachesNoLaterSubscriber(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
 	ctx, cl := bounded(t), c.Client()
-	early := must.Get(cl.Conn().SubscribeSync("kvwatch.port"))
-	must.Get(cl.Put(ctx, "/port", []byte("80")))
+	early := must.In(t).Get(cl.Conn().SubscribeSync("kvwatch.port"))
+	must.In(t).Get(cl.Put(ctx, "/port", []byte("80")))
 	expectValues(ctx, t, []*nats.Subscription{early}, "80")
 	c.Fanouts[0].Signal(syscall.SIGSTOP)
-	must.Get(cl.Put(ctx, "/token", []byte("by mistake")))
-	must.Get(cl.Put(ctx, "/token", []byte("harmless")))
-	purgeAndCompact(ctx, cl, "/token")
+	must.In(t).Get(cl.Put(ctx, "/token", []byte("by mistake")))
+	must.In(t).Get(cl.Put(ctx, "/token", []byte("harmless")))
+	purgeAndCompact(t, ctx, cl, "/token")
 	nc := c.Client().Conn()
-	late := must.Get(nc.SubscribeSync("kvwatch.token"))
+	late := must.In(t).Get(nc.SubscribeSync("kvwatch.token"))
 	must.OK(t, nc.Flush())
 	c.Fanouts[0].Signal(syscall.SIGCONT)
 	c.Until("a later event", func(ctx context.Context) bool {
@@ -40,7 +40,7 @@ func TestPurgedValueReachesNoLaterSubscriber(t *testing.T) {
 		pending, _, _ := late.Pending()
 		return pending > 0
 	})
-	if m := must.Get(late.NextMsgWithContext(ctx)); string(m.Data) == "by mistake" {
+	if m := must.In(t).Get(late.NextMsgWithContext(ctx)); string(m.Data) == "by mistake" {
 		t.Error("the purged value has arrived")
 	}
 }
@@ -54,21 +54,21 @@ func TestPurgesAndFailoversDisconnectNoSubscriber(t *testing.T) {
 	var subs []*nats.Subscription
 	conns := []*nats.Conn{cl.Conn(), c.ClientOf((old + 2) % 3).Conn()}
 	for _, nc := range conns {
-		subs = append(subs, must.Get(nc.SubscribeSync("kvwatch.a")))
-		must.Get(nc.SubscribeSync("kvwatch.b.>"))
+		subs = append(subs, must.In(t).Get(nc.SubscribeSync("kvwatch.a")))
+		must.In(t).Get(nc.SubscribeSync("kvwatch.b.>"))
 		must.OK(t, nc.Flush())
 	}
 	put := func(value string) {
-		must.Get(cl.Put(ctx, "/a", []byte(value)))
+		must.In(t).Get(cl.Put(ctx, "/a", []byte(value)))
 		expectValues(ctx, t, subs, value)
 	}
-	bucket := must.Get(must.Get(jetstream.New(cl.Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
+	bucket := must.In(t).Get(must.In(t).Get(jetstream.New(cl.Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
 	for i := range 10 {
-		must.Get(bucket.PutString(ctx, "k", "purged at once"))
+		must.In(t).Get(bucket.PutString(ctx, "k", "purged at once"))
 		must.OK(t, bucket.Purge(ctx, "k"))
 		put(fmt.Sprint(i))
 		put("harmless")
-		purgeAndCompact(ctx, cl, "/a")
+		purgeAndCompact(t, ctx, cl, "/a")
 	}
 	for _, p := range []*harness.Process{c.Nodes[old], c.Fanouts[0]} {
 		p.Kill()

@@ -155,11 +155,11 @@ func TestRefusalsAreCurrent(t *testing.T) {
 func readAfterGrant(t *testing.T, c *harness.Cluster, root *client.Client) (conclusive bool) {
 	ctx := bounded(t)
 	follower := 0
-	if must.Get(root.Status(ctx)).Leader == c.Nodes[0].Name {
+	if must.In(t).Get(root.Status(ctx)).Leader == c.Nodes[0].Name {
 		follower = 1
 	}
 	nc := clientAs(t, c, follower, "nobody").Conn()
-	replies := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	replies := must.In(t).Get(nc.SubscribeSync(nc.NewInbox()))
 	must.OK(t, nc.Flush())
 	c.Nodes[follower].Signal(syscall.SIGSTOP)
 	for range 20 { // entries to apply before the grant

@@ -42,9 +42,9 @@ func startRelaying(t *testing.T, o harness.Options) (c *harness.Cluster, leader 
 // sendOnce sends a request as a plain NATS client does, without an id. The returned function waits for the reply.
 func sendOnce(t *testing.T, nc *nats.Conn, inbox, subject, body string, header nats.Header) func() *nats.Msg {
 	to := inbox + "." + strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
-	replies := must.Get(nc.SubscribeSync(to))
+	replies := must.In(t).Get(nc.SubscribeSync(to))
 	must.OK(t, nc.PublishMsg(&nats.Msg{Subject: subject, Reply: to, Header: header, Data: []byte(body)}))
-	return func() *nats.Msg { return must.Get(replies.NextMsgWithContext(bounded(t))) }
+	return func() *nats.Msg { return must.In(t).Get(replies.NextMsgWithContext(bounded(t))) }
 }
 
 // awaitWrite waits until a write through a connection succeeds.
@@ -113,7 +113,7 @@ func TestRequestsOutliveAHungLeader(t *testing.T) {
 	c.Nodes[leader].Signal(syscall.SIGCONT)
 	awaitWrite(c, logIn(leader))
 	for i := range conns {
-		if kv := must.Get(root.Get(bounded(t), fmt.Sprint("/sum/", i))); string(kv.Value) != strconv.Itoa(writes) || kv.Author != "web" {
+		if kv := must.In(t).Get(root.Get(bounded(t), fmt.Sprint("/sum/", i))); string(kv.Value) != strconv.Itoa(writes) || kv.Author != "web" {
 			t.Errorf("connection %d has made %+v", i, kv)
 		}
 	}
@@ -172,7 +172,7 @@ func TestLockWaitersOutliveTheLeader(t *testing.T) {
 	var queue []client.KeyValue
 	awaitQueue := func(n int) {
 		waittest.Until(t, fmt.Sprint(n, " contenders"), func() bool {
-			queue = must.Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs
+			queue = must.In(t).Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs
 			return len(queue) == n
 		})
 	}
@@ -209,7 +209,7 @@ func TestLockWaiterOutlivesItsNode(t *testing.T) {
 	var first, second kvpb.LockResponse
 	must.OK(t, kvjson.Unmarshal(sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h"}`, nil)().Data, &first))
 	reply := sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h","wait":"60s"}`, nil)
-	waittest.Until(t, "the waiter to queue", func() bool { return len(must.Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs) == 2 })
+	waittest.Until(t, "the waiter to queue", func() bool { return len(must.In(t).Get(cl.Range(bounded(t), client.Prefix("/job/"))).KVs) == 2 })
 
 	c.Nodes[followers[0]].Terminate()
 	waittest.Until(t, "the client to reconnect", func() bool { return nc.ConnectedUrl() == c.URLs[followers[1]] })
@@ -235,7 +235,7 @@ func TestFloodWhileTheLeaderHangs(t *testing.T) {
 	var refused atomic.Int64
 	for _, size := range []int{100, 16_000} {
 		nc, inbox, value := connect.NATS(t, at, nats.NoReconnect()), nats.NewInbox(), make([]byte, size)
-		must.Get(nc.Subscribe(inbox+".*", func(*nats.Msg) { refused.Add(1) }))
+		must.In(t).Get(nc.Subscribe(inbox+".*", func(*nats.Msg) { refused.Add(1) }))
 		floods.Go(func() {
 			for n := 0; n < 200_000 && !stop.Load() && nc.PublishRequest("kv.put.flood", fmt.Sprint(inbox, ".", n), value) == nil; {
 				n++

@@ -13,11 +13,11 @@ func TestRepeatedLargeWriteIsNotLogged(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	ctx, cl, value := bounded(t), c.Client(), make([]byte, 200_000)
-	first := must.Get(cl.Put(ctx, "/large", value, client.MsgID("id")))
+	first := must.In(t).Get(cl.Put(ctx, "/large", value, client.MsgID("id")))
 	const repeats = 30
 	before := statusOf(c, cl, 0).RaftIndex
 	for range repeats {
-		if again := must.Get(cl.Put(ctx, "/large", value, client.MsgID("id"))); again.Revision != first.Revision {
+		if again := must.In(t).Get(cl.Put(ctx, "/large", value, client.MsgID("id"))); again.Revision != first.Revision {
 			t.Fatalf("the repeat has revision %d, the first write %d", again.Revision, first.Revision)
 		}
 	}

@@ -48,7 +48,7 @@ func TestRestoreUntilInPause(t *testing.T) {
 	k.ok("user", "delete", "app")
 	between := time.Now() // no revision follows until the next change of users
 	k.ok("user", "add", "later", "--no-password")
-	must.Get(cl.Purge(ctx, client.Key("/k"))) // without the compaction, which would leave a gap in the backup
+	must.In(t).Get(cl.Purge(ctx, client.Key("/k"))) // without the compaction, which would leave a gap in the backup
 	k.ok("retain", "/other", "--any-prefix", "--versions", "2")
 	must.OK(t, cl.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b"}, new(kvpb.BucketResponse)))
 	mistake := put("/k", "mistake")

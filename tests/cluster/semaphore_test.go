@@ -70,7 +70,7 @@ func TestSemaphoreBoundsCommands(t *testing.T) {
 }
 
 func newSlot(t *testing.T, cl *client.Client, name string, limit int) (*client.Semaphore, *client.Session) {
-	s := must.Get(cl.NewSession(bounded(t), client.SessionTTL(5*time.Minute)))
+	s := must.In(t).Get(cl.NewSession(bounded(t), client.SessionTTL(5*time.Minute)))
 	return client.NewSemaphore(s, name, limit), s
 }
 
@@ -94,7 +94,7 @@ func TestSemaphoreWithoutFanoutNoticesFreeSlotBeforeDeadline(t *testing.T) {
 	cl := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true}).Client()
 	holder, _ := newSlot(t, cl, "/a", 1)
 	waiter, _ := newSlot(t, cl, "/a", 1)
-	must.Get(holder.Lock(bounded(t)))
+	must.In(t).Get(holder.Lock(bounded(t)))
 	ctx, cancel := context.WithTimeout(t.Context(), 19*time.Second)
 	defer cancel()
 	waiting := lockInBackground(ctx, waiter)
@@ -108,21 +108,21 @@ func TestSemaphore(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true})
 	ctx, cl := bounded(t), c.Client()
 	writes := func(m *client.Semaphore) bool {
-		return must.Get(cl.Txn().If(m.Held()).Then(client.Put("/work", nil)).Commit(ctx)).Succeeded
+		return must.In(t).Get(cl.Txn().If(m.Held()).Then(client.Put("/work", nil)).Commit(ctx)).Succeeded
 	}
 
 	t.Run("only holders can write", func(t *testing.T) {
 		first, _ := newSlot(t, cl, "/a", 2)
 		second, session := newSlot(t, cl, "/a", 2)
 		third, _ := newSlot(t, cl, "/a", 2)
-		must.Get(first.Lock(ctx))
-		must.Get(second.Lock(ctx))
+		must.In(t).Get(first.Lock(ctx))
+		must.In(t).Get(second.Lock(ctx))
 		waiting := lockInBackground(ctx, third)
 		awaitContenders(t, cl, "/a", 3)
 		if !writes(first) || !writes(second) || writes(third) {
 			t.Error("a holder cannot write, or the waiter can")
 		}
-		must.Get(cl.RevokeLease(ctx, session.Lease()))
+		must.In(t).Get(cl.RevokeLease(ctx, session.Lease()))
 		must.OK(t, <-waiting)
 		<-second.Done()
 		if !writes(first) || writes(second) || !writes(third) {
@@ -152,10 +152,10 @@ func TestSemaphore(t *testing.T) {
 	t.Run("a waiter notices that its key was deleted", func(t *testing.T) {
 		holder, _ := newSlot(t, cl, "/c", 1)
 		waiter, _ := newSlot(t, cl, "/c", 1)
-		must.Get(holder.Lock(ctx))
+		must.In(t).Get(holder.Lock(ctx))
 		waiting := lockInBackground(ctx, waiter)
 		awaitContenders(t, cl, "/c", 2)
-		must.Get(cl.DeleteRange(ctx, client.Prefix("/c/")))
+		must.In(t).Get(cl.DeleteRange(ctx, client.Prefix("/c/")))
 		if err := <-waiting; !errors.Is(err, client.ErrNotHeld) {
 			t.Error(err)
 		}
@@ -166,7 +166,7 @@ func TestSemaphore(t *testing.T) {
 		r := relay.StartFiltered(t, strings.TrimPrefix(c.URLs[0], "nats://"), relay.Link{}, relay.Filter{Pass: func(_ *relay.Conn, d relay.Direction, _ []byte) bool {
 			return d == relay.Up || !dropping.Load()
 		}})
-		deaf := must.Get(client.Connect(ctx, r.Address))
+		deaf := must.In(t).Get(client.Connect(ctx, r.Address))
 		defer deaf.Close()
 		m, _ := newSlot(t, deaf, "/d", 1)
 		dropping.Store(true)
@@ -184,7 +184,7 @@ func TestSemaphore(t *testing.T) {
 	t.Run("a restore ends holds and waits", func(t *testing.T) {
 		holder, held := newSlot(t, cl, "/e", 1)
 		waiter, waited := newSlot(t, cl, "/e", 1)
-		must.Get(holder.Lock(ctx))
+		must.In(t).Get(holder.Lock(ctx))
 		waiting := lockInBackground(ctx, waiter)
 		awaitContenders(t, cl, "/e", 2)
 		backup := filepath.Join(t.TempDir(), "backup")

@@ -14,11 +14,11 @@ func TestCommandDoesNotExceedTheLimitOfAnEarlierHolder(t *testing.T) {
 	ctx, cl, k := bounded(t), c.Client(), commandLine{t, c}
 	larger := []string{"lock", "--limit=5", "/s", "--", "echo", "ran"}
 	first, _ := newSlot(t, cl, "/s", 2)
-	must.Get(first.Lock(ctx))
+	must.In(t).Get(first.Lock(ctx))
 	k.want(0, "ran\n", "^$", larger...)
 
 	second, _ := newSlot(t, cl, "/s", 5)
-	must.Get(second.Lock(ctx))
+	must.In(t).Get(second.Lock(ctx))
 	if code, stdout, stderr := k.run(larger...); code != 1 || stdout != "" || !strings.Contains(stderr, "use --limit 2") {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
 	}

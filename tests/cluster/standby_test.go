@@ -18,7 +18,7 @@ import (
 // answeringNodes returns the nodes that answer many requests of one connection for the status of any node.
 func answeringNodes(t *testing.T, cl *client.Client) (nodes []string) {
 	for range 64 {
-		nodes = append(nodes, must.Get(cl.Status(bounded(t))).Node)
+		nodes = append(nodes, must.In(t).Get(cl.Status(bounded(t))).Node)
 	}
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
@@ -41,7 +41,7 @@ func TestStandby(t *testing.T) {
 	if nodes := answeringNodes(t, cl); !slices.Equal(nodes, []string{"node-1"}) {
 		t.Errorf("the voter's clients are answered by %v", nodes)
 	}
-	stock := must.Get(nats.Connect(c.URLs[0]))
+	stock := must.In(t).Get(nats.Connect(c.URLs[0]))
 	defer stock.Close()
 	if servers := stock.DiscoveredServers(); len(servers) > 0 {
 		t.Errorf("a NATS client discovers %v", servers)

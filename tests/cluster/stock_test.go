@@ -24,7 +24,7 @@ func TestStockAcrossFailovers(t *testing.T) {
 	const stock, clients, kills = 10_000, 64, 3
 	c := harness.Start(t, harness.Options{OwnUsers: true})
 	ctx, cl := bounded(t), c.Client()
-	must.Get(cl.Add(ctx, "/stock", stock))
+	must.In(t).Get(cl.Add(ctx, "/stock", stock))
 
 	// take returns the sum, or "" if the stock is empty.
 	take := func(nc *nats.Conn, id string) string {
@@ -53,7 +53,7 @@ func TestStockAcrossFailovers(t *testing.T) {
 	var takers sync.WaitGroup
 	defer takers.Wait()
 	for i := range clients {
-		nc := must.Get(nats.Connect(strings.Join(c.URLs, ","), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond)))
+		nc := must.In(t).Get(nats.Connect(strings.Join(c.URLs, ","), nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond)))
 		t.Cleanup(nc.Close)
 		takers.Go(func() {
 			for n := 0; ; n++ {
@@ -84,5 +84,5 @@ func TestStockAcrossFailovers(t *testing.T) {
 	takers.Wait()
 
 	must.Equal(t, successes.Load(), stock)
-	must.Equal(t, string(must.Get(cl.Get(ctx, "/stock")).Value), "0")
+	must.Equal(t, string(must.In(t).Get(cl.Get(ctx, "/stock")).Value), "0")
 }

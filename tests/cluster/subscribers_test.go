@@ -53,12 +53,12 @@ func TestPlainSubscribersGetEveryChange(t *testing.T) {
 		nc := c.ClientOf(i).Conn()
 		for n := range 20 {
 			name := fmt.Sprint("new", i, "-", n)
-			sub := must.Get(nc.SubscribeSync("kvwatch." + name))
+			sub := must.In(t).Get(nc.SubscribeSync("kvwatch." + name))
 			must.OK(t, nc.FlushWithContext(ctx))
 			put("/"+name, name)
 			expectValues(ctx, t, []*nats.Subscription{sub}, name)
 		}
-		subs = append(subs, must.Get(nc.SubscribeSync("kvwatch.cfg.>")), must.Get(nc.SubscribeSync("*.cfg.a")))
+		subs = append(subs, must.In(t).Get(nc.SubscribeSync("kvwatch.cfg.>")), must.In(t).Get(nc.SubscribeSync("*.cfg.a")))
 		must.OK(t, nc.FlushWithContext(ctx))
 	}
 	for _, paused := range c.Fanouts { // it sends its batches late
@@ -80,7 +80,7 @@ func TestSkippedEventsAreNotLost(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
 	ctx, cl, fanOut := bounded(t), c.Client(), c.Fanouts[0]
 	fanOut.Restart("--log-level", "debug")
-	since := must.Get(cl.Put(ctx, "/start", nil)).Revision
+	since := must.In(t).Get(cl.Put(ctx, "/start", nil)).Revision
 	var values []string
 	put := func(n int) {
 		for range n {
@@ -95,7 +95,7 @@ func TestSkippedEventsAreNotLost(t *testing.T) {
 		put(50)
 	}
 	fanOut.Signal(syscall.SIGSTOP)
-	sub, before := must.Get(cl.Conn().SubscribeSync("kvwatch.a")), len(values)
+	sub, before := must.In(t).Get(cl.Conn().SubscribeSync("kvwatch.a")), len(values)
 	put(300)
 	fanOut.Signal(syscall.SIGCONT)
 	expectValues(ctx, t, []*nats.Subscription{sub}, values[before:]...)
@@ -106,7 +106,7 @@ func TestSkippedEventsAreNotLost(t *testing.T) {
 			Through string
 			More    bool
 		}
-		reply := must.Get(cl.Conn().RequestWithContext(ctx, api.SubjectHistory, fmt.Appendf(nil, `{"key":"/a","since":%q}`, after)))
+		reply := must.In(t).Get(cl.Conn().RequestWithContext(ctx, api.SubjectHistory, fmt.Appendf(nil, `{"key":"/a","since":%q}`, after)))
 		must.OK(t, json.Unmarshal(reply.Data, &page))
 		events, after, more = events+len(page.Events), page.Through, page.More
 	}
@@ -121,7 +121,7 @@ func TestLargeValuesAreSkippedWithoutSubscribers(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
 	ctx, cl, fanOut := bounded(t), c.Client(), c.Fanouts[0]
 	fanOut.Restart("--log-level", "debug")
-	since := must.Get(cl.Put(ctx, "/start", nil)).Revision
+	since := must.In(t).Get(cl.Put(ctx, "/start", nil)).Revision
 	value, puts := bytes.Repeat([]byte("x"), 200_000), 0
 	for range wait.Every(ctx, time.Second) { // far too few writes for a busy store
 		if strings.Count(fanOut.Log(), "skipped events") >= 2 {
@@ -131,10 +131,10 @@ func TestLargeValuesAreSkippedWithoutSubscribers(t *testing.T) {
 		puts++
 	}
 	must.OK(t, ctx.Err())
-	w := must.Get(cl.Watch(ctx, client.Key("/large"), client.From(since)))
+	w := must.In(t).Get(cl.Watch(ctx, client.Key("/large"), client.From(since)))
 	must.OK(t, must.Err(cl.Put(ctx, "/large", value)))
 	for i := range int64(puts + 1) {
-		if got := must.Get(w.Next(ctx)); got.Revision != since+1+i || !bytes.Equal(got.Events[0].KV.Value, value) {
+		if got := must.In(t).Get(w.Next(ctx)); got.Revision != since+1+i || !bytes.Equal(got.Events[0].KV.Value, value) {
 			t.Fatalf("got revision %d with %d bytes, want %d with %d", got.Revision, len(got.Events[0].KV.Value), since+1+i, len(value))
 		}
 	}
@@ -145,8 +145,8 @@ func TestSpareFanOutSkipsNothingWhileThereAreSubscribers(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 2})
 	ctx, cl := bounded(t), c.Client()
-	progress := must.Get(cl.Conn().SubscribeSync(api.SubjectProgress))
-	must.Get(progress.NextMsgWithContext(ctx))
+	progress := must.In(t).Get(cl.Conn().SubscribeSync(api.SubjectProgress))
+	must.In(t).Get(progress.NextMsgWithContext(ctx))
 	spare := c.Fanouts[1]
 	spare.Restart("--log-level", "debug")
 	for beats := 0; beats < 24; beats, _, _ = progress.Pending() { // a dozen pauses of the spare
@@ -167,8 +167,8 @@ func TestQueueGroupsGetEachEventOnce(t *testing.T) {
 	var spread, own []*nats.Subscription
 	for i, node := range c.Nodes {
 		cl := c.ClientOf(i)
-		spread = append(spread, must.Get(cl.Conn().QueueSubscribeSync("kvwatch.jobs.>", "spread")))
-		own = append(own, must.Get(cl.Conn().QueueSubscribeSync("kvwatch.>", node.Name)))
+		spread = append(spread, must.In(t).Get(cl.Conn().QueueSubscribeSync("kvwatch.jobs.>", "spread")))
+		own = append(own, must.In(t).Get(cl.Conn().QueueSubscribeSync("kvwatch.>", node.Name)))
 		for _, other := range c.Nodes { // a node that answers has heard of the subscriptions
 			must.OK(t, must.Err(cl.StatusOf(ctx, other.Name)))
 		}
@@ -199,11 +199,11 @@ func TestSubscribersAreDisconnectedAfterCompaction(t *testing.T) {
 	c.Nodes[0].Restart() // it keeps no history for a fan-out that it has not seen
 	c.Leader()
 	writer, nc := c.Client(), connect.NATS(t, c.URLs[0], nats.NoReconnect())
-	sub := must.Get(nc.SubscribeSync("kvwatch.a"))
+	sub := must.In(t).Get(nc.SubscribeSync("kvwatch.a"))
 	must.OK(t, nc.FlushWithContext(ctx))
-	last := must.Get(writer.Put(ctx, "/a", nil))
+	last := must.In(t).Get(writer.Put(ctx, "/a", nil))
 	for range 10 { // more than a node keeps in memory
-		last = must.Get(writer.Put(ctx, "/large", make([]byte, 1<<20)))
+		last = must.In(t).Get(writer.Put(ctx, "/large", make([]byte, 1<<20)))
 	}
 	must.OK(t, must.Err(writer.Compact(ctx, last.Revision, true)))
 	must.OK(t, must.Err(writer.Defragment(ctx, c.Nodes[0].Name)))
@@ -212,7 +212,7 @@ func TestSubscribersAreDisconnectedAfterCompaction(t *testing.T) {
 		t.Fatalf("got %v, %v", m, err)
 	}
 	c.Nodes[0].AwaitLog("connections=1 ")
-	sub = must.Get(writer.Conn().SubscribeSync("kvwatch.a"))
+	sub = must.In(t).Get(writer.Conn().SubscribeSync("kvwatch.a"))
 	must.OK(t, must.Err(writer.Put(ctx, "/a", []byte("next"))))
 	expectValues(ctx, t, []*nats.Subscription{sub}, "next")
 }
@@ -224,12 +224,12 @@ func TestStalledStreamExposesNoPurgedValue(t *testing.T) {
 	c.AwaitVersion(len(c.Nodes), roster.Version)
 	ctx, leader := bounded(t), c.Leader()
 	cl, paused := c.ClientOf(leader), (leader+1)%len(c.Nodes)
-	put := func(key, value string) int64 { return must.Get(cl.Put(ctx, key, []byte(value))).Revision }
+	put := func(key, value string) int64 { return must.In(t).Get(cl.Put(ctx, key, []byte(value))).Revision }
 	ask := func(subject, body string) string {
-		return string(must.Get(cl.Conn().RequestWithContext(ctx, subject, []byte(body))).Data)
+		return string(must.In(t).Get(cl.Conn().RequestWithContext(ctx, subject, []byte(body))).Data)
 	}
 	nc := c.ClientOf(paused).Conn()
-	subs := []*nats.Subscription{must.Get(cl.Conn().SubscribeSync("kvwatch.mark")), must.Get(nc.SubscribeSync("kvwatch.>"))}
+	subs := []*nats.Subscription{must.In(t).Get(cl.Conn().SubscribeSync("kvwatch.mark")), must.In(t).Get(nc.SubscribeSync("kvwatch.>"))}
 	must.OK(t, nc.FlushWithContext(ctx))
 	put("/mark", "1")
 	expectValues(ctx, t, subs, "1")

@@ -15,19 +15,19 @@ import (
 func TestTimeLeftOfKeys(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	ctx, cl := bounded(t), c.Client()
-	lease := must.Get(cl.GrantLease(ctx, time.Hour)).ID
-	must.Get(cl.Put(ctx, "/leased", nil, client.WithLease(lease)))
-	must.Get(cl.Put(ctx, "/own", nil, client.WithTTL(time.Hour)))
+	lease := must.In(t).Get(cl.GrantLease(ctx, time.Hour)).ID
+	must.In(t).Get(cl.Put(ctx, "/leased", nil, client.WithLease(lease)))
+	must.In(t).Get(cl.Put(ctx, "/own", nil, client.WithTTL(time.Hour)))
 	for key, id := range map[string]int64{"/leased": lease, "/own": 0} {
 		c.Until("less time for "+key, func(context.Context) bool {
-			l := must.Get(cl.TimeLeft(ctx, key))
+			l := must.In(t).Get(cl.TimeLeft(ctx, key))
 			if l.ID != id || l.TTL != time.Hour || l.Left <= 0 {
 				t.Fatalf("%s: %+v", key, l)
 			}
 			return l.Left < l.TTL
 		})
-		must.Get(cl.Put(ctx, key, nil))
-		if l := must.Get(cl.TimeLeft(ctx, key)); l.ID != 0 || l.TTL != 0 || l.Left != 0 {
+		must.In(t).Get(cl.Put(ctx, key, nil))
+		if l := must.In(t).Get(cl.TimeLeft(ctx, key)); l.ID != 0 || l.TTL != 0 || l.Left != 0 {
 			t.Errorf("%s is permanent, but has %+v", key, l)
 		}
 	}

@@ -54,7 +54,7 @@ func TestUpdatedAfterAFullStop(t *testing.T) {
 			if harness.IsRelease(released, 1) || harness.IsRelease(released, 2) { // later ones have times, notes and retention rules
 				checkNoteRefused(t, c, cl)
 				checkRetentionRefused(t, c, cl)
-				untimed = must.Get(cl.Put(bounded(t), "/kept/before", nil)).Revision
+				untimed = must.In(t).Get(cl.Put(bounded(t), "/kept/before", nil)).Revision
 			}
 			c.Nodes[2].Start()
 			c.AwaitStatus("the node to answer reads", cl, 2, (*kvpb.StatusResponse).GetReady)
@@ -118,8 +118,8 @@ func testUpdate(t *testing.T, released string, updateNodes func(*harness.Cluster
 }
 
 // dataFormat returns the number that a node's data directory states.
-func dataFormat(p *harness.Process) string {
-	identity := must.Get(os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY")))
+func dataFormat(t testing.TB, p *harness.Process) string {
+	identity := must.In(t).Get(os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY")))
 	return string(regexp.MustCompile(`"format":(\d+)`).FindSubmatch(identity)[1])
 }
 
@@ -132,7 +132,7 @@ func refuses(t *testing.T, c *harness.Cluster, released string) {
 	p.Wait()
 	p.From(released)
 	p.Start()
-	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format "+dataFormat(p)) {
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format "+dataFormat(t, p)) {
 		t.Errorf("the released program ends with code %d on newer data", code)
 	}
 	p.From(harness.Bin())

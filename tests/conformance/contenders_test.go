@@ -61,7 +61,7 @@ func electContender(_ *testing.T, lock, servers string, ttl time.Duration) *exec
 }
 
 func goContender(_ *testing.T, lock, servers string, ttl time.Duration) *exec.Cmd {
-	cmd := exec.Command(must.Get(os.Executable()), lock, servers, ttl.String())
+	cmd := exec.Command(must.OrPanic(os.Executable()), lock, servers, ttl.String())
 	cmd.Env = append(os.Environ(), goContenderVariable+"=1")
 	return cmd
 }
@@ -128,7 +128,7 @@ var fenceLine = regexp.MustCompile(`(?m)^(?:server leads with token )?(\d+)\n`)
 // newFences returns the fences that the contender has printed since the last call.
 func (c *contender) newFences() (fences []int64) {
 	for _, match := range fenceLine.FindAllStringSubmatch(c.Log(), -1)[c.seen:] {
-		fences = append(fences, must.Get(strconv.ParseInt(match[1], 10, 64)))
+		fences = append(fences, must.OrPanic(strconv.ParseInt(match[1], 10, 64)))
 	}
 	c.seen += len(fences)
 	return fences
@@ -142,13 +142,13 @@ func (c *contender) stopped() bool {
 // pause stops the process and its children, such as the supervisor of kvorum lock, until resume is called.
 func (c *contender) pause(t *testing.T) (resume func()) {
 	pids := strings.Fields(string(must.ReadFile(t, c.pidFile)))
-	for _, file := range must.Get(filepath.Glob("/proc/" + pids[0] + "/task/*/children")) {
+	for _, file := range must.In(t).Get(filepath.Glob("/proc/" + pids[0] + "/task/*/children")) {
 		children, _ := os.ReadFile(file) // the thread may have ended
 		pids = append(pids, strings.Fields(string(children))...)
 	}
 	signal := func(s syscall.Signal) {
 		for _, pid := range pids {
-			must.OK(t, syscall.Kill(must.Get(strconv.Atoi(pid)), s))
+			must.OK(t, syscall.Kill(must.In(t).Get(strconv.Atoi(pid)), s))
 		}
 	}
 	signal(syscall.SIGSTOP)

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	if os.Getenv(goContenderVariable) != "" {
-		log.Fatal(runGoContender(os.Args[1], os.Args[2], must.Get(time.ParseDuration(os.Args[3]))))
+		log.Fatal(runGoContender(os.Args[1], os.Args[2], must.OrPanic(time.ParseDuration(os.Args[3]))))
 	}
 	harness.Main(m)
 }
@@ -110,7 +110,7 @@ type library struct {
 // libraries returns all libraries, including those that are not installed.
 func libraries() []library {
 	return append([]library{
-		{name: "go", argv: []string{must.Get(os.Executable())}, env: []string{goDriverVariable + "=1"}},
+		{name: "go", argv: []string{must.OrPanic(os.Executable())}, env: []string{goDriverVariable + "=1"}},
 		pythonLibrary("python", "blocking.py"),
 		pythonLibrary("python-asyncio", "aio.py"),
 		typeScriptLibrary(),

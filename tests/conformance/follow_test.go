@@ -117,7 +117,7 @@ func TestKeysAndSubjects(t *testing.T) {
 	var want strings.Builder
 	for _, key := range keys {
 		input = append(input, hex.EncodeToString([]byte(key)))
-		fmt.Fprintf(&want, "%s %x\n", must.Get(subject.Encode([]byte(key))), key)
+		fmt.Fprintf(&want, "%s %x\n", must.In(t).Get(subject.Encode([]byte(key))), key)
 	}
 	eachStockLanguage(t, func(t *testing.T, l stockLanguage) {
 		code := strings.Replace(l.converts, "KEYS", strings.Join(input, " "), 1)

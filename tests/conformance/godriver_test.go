@@ -140,10 +140,10 @@ func connectOptions(cmd command) []client.Option {
 		options = append(options, client.NATS(nats.UserCredentials(cmd.Creds)))
 	}
 	if cmd.TokenFile != "" {
-		options = append(options, client.NATS(nats.TokenHandler(func() string { return string(must.Get(os.ReadFile(cmd.TokenFile))) })))
+		options = append(options, client.NATS(nats.TokenHandler(func() string { return string(must.OrPanic(os.ReadFile(cmd.TokenFile))) })))
 	}
 	if cmd.Secrets != "" {
-		login := func() (string, string) { return "app", string(must.Get(os.ReadFile(cmd.Secrets + "/password"))) }
+		login := func() (string, string) { return "app", string(must.OrPanic(os.ReadFile(cmd.Secrets + "/password"))) }
 		options = append(options, client.NATS(append(tlsFiles(cmd.Secrets), nats.UserInfoHandler(login))...))
 	}
 	return options

@@ -113,8 +113,8 @@ func waiterTimeout(s *scene) error {
 // semaphoreName checks that a lock is refused while its name is in use as a semaphore, with and without waiting.
 func semaphoreName(s *scene) error {
 	d, _ := s.connect()
-	session := must.Get(s.admin.NewSession(s.ctx, client.SessionTTL(longTTL*time.Second)))
-	must.Get(client.NewSemaphore(session, lockName, 1).Lock(s.ctx))
+	session := must.In(s.t).Get(s.admin.NewSession(s.ctx, client.SessionTTL(longTTL*time.Second)))
+	must.In(s.t).Get(client.NewSemaphore(session, lockName, 1).Lock(s.ctx))
 	try := lockCommand(longTTL)
 	try.Try = true
 	return errors.Join(expect("the waiter", d.do(lockCommand(longTTL)), "bad_request"), expect("the try", d.do(try), "bad_request"))

@@ -42,7 +42,7 @@ func newOperator(s *scene) *operator {
 
 // newCA replaces the CA that issues certificates, and returns its own certificate.
 func (o *operator) newCA() []byte {
-	o.ca = must.Get(authority.Create(o.t.TempDir(), false))
+	o.ca = must.In(o.t).Get(authority.Create(o.t.TempDir(), false))
 	return must.ReadFile(o.t, o.ca.Files().Cert)
 }
 
@@ -55,10 +55,10 @@ func (o *operator) trust(cas []byte, dirs ...string) {
 // issue gives each directory a certificate app of its own, and the servers' also the certificate node.
 func (o *operator) issue(dirs ...string) {
 	for _, dir := range dirs {
-		must.Get(o.ca.Issue(authority.Request{Kind: certs.User, Name: "app"}, true))
+		must.In(o.t).Get(o.ca.Issue(authority.Request{Kind: certs.User, Name: "app"}, true))
 		o.install(dir, "app.key", "app.crt")
 		if dir == o.serverDir {
-			must.Get(o.ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, true))
+			must.In(o.t).Get(o.ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, true))
 			o.install(dir, "node.key", "node.crt")
 		}
 	}
@@ -125,7 +125,7 @@ func (o *operator) rotateCA() {
 
 // renewCertificates relies on the application's certificate being the last that was issued.
 func (o *operator) renewCertificates() {
-	must.Get(o.ca.Renew(true, 2*authority.RenewBefore))
+	must.In(o.t).Get(o.ca.Renew(true, 2*authority.RenewBefore))
 	o.install(o.appDir, "app.crt")
 	o.reload(func() { o.install(o.serverDir, "node.crt") })
 }
@@ -143,15 +143,15 @@ func (o *operator) revokeTokens() {
 
 // writeCRL returns the path of the revocation list.
 func (o *operator) writeCRL(revoked ...x509.RevocationListEntry) string {
-	ca := must.Get(tls.LoadX509KeyPair(o.ca.Files().Cert, o.ca.Files().Key))
+	ca := must.In(o.t).Get(tls.LoadX509KeyPair(o.ca.Files().Cert, o.ca.Files().Key))
 	list := &x509.RevocationList{Number: big.NewInt(int64(len(revoked))), NextUpdate: o.ca.Ends(), RevokedCertificateEntries: revoked}
-	der := must.Get(x509.CreateRevocationList(rand.Reader, list, ca.Leaf, ca.PrivateKey.(crypto.Signer)))
+	der := must.In(o.t).Get(x509.CreateRevocationList(rand.Reader, list, ca.Leaf, ca.PrivateKey.(crypto.Signer)))
 	return must.WriteFile(o.t, o.serverDir+"/revoked.crl", der)
 }
 
 // revokeCertificate shuts the application out for a while, and then gives it a new certificate.
 func (o *operator) revokeCertificate(a application) {
-	revoked := must.Get(tls.LoadX509KeyPair(o.appDir+"/app.crt", o.appDir+"/app.key")).Leaf
+	revoked := must.In(o.t).Get(tls.LoadX509KeyPair(o.appDir+"/app.crt", o.appDir+"/app.key")).Leaf
 	o.reload(func() {
 		o.writeCRL(x509.RevocationListEntry{SerialNumber: revoked.SerialNumber, RevocationTime: time.Now()})
 	})

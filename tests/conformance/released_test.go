@@ -20,9 +20,9 @@ func TestReleasedPackages(t *testing.T) {
 	if dir == "" {
 		t.Skip("SKIPPED: the released packages are not installed: see tests/conformance/doc.go")
 	}
-	for _, release := range must.Get(os.ReadDir(dir)) {
+	for _, release := range must.In(t).Get(os.ReadDir(dir)) {
 		t.Run(release.Name(), func(t *testing.T) {
-			testReleasedPackages(t, must.Get(filepath.EvalSymlinks(filepath.Join(dir, release.Name()))))
+			testReleasedPackages(t, must.In(t).Get(filepath.EvalSymlinks(filepath.Join(dir, release.Name()))))
 		})
 	}
 }

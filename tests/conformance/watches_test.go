@@ -66,7 +66,7 @@ func watchDuringPurge(s *scene) error {
 	const lastKey = watched + "last"
 	d, p := s.connect()
 	waittest.Until(s.t, "the cluster version to have guarded purges", func() bool {
-		return must.Get(s.admin.Status(s.ctx)).GetClusterVersion() >= uint64(capability.GuardedRemovals)
+		return must.In(s.t).Get(s.admin.Status(s.ctx)).GetClusterVersion() >= uint64(capability.GuardedRemovals)
 	})
 	must.OK(s.t, s.admin.Call(s.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "w"}, new(kvpb.BucketResponse)))
 	for batch := range 50 { // more keys than one step removes
@@ -74,9 +74,9 @@ func watchDuringPurge(s *scene) error {
 		for i := range 100 {
 			txn = txn.Then(client.Put(fmt.Sprint(watched, batch, "-", i), nil, client.WithBucketOwned()))
 		}
-		must.Get(txn.Commit(s.ctx))
+		must.In(s.t).Get(txn.Commit(s.ctx))
 	}
-	start := must.Get(s.admin.Put(s.ctx, lastKey, nil, client.WithBucketOwned())).Revision
+	start := must.In(s.t).Get(s.admin.Put(s.ctx, lastKey, nil, client.WithBucketOwned())).Revision
 	var first kvpb.BucketPurgeResponse
 	must.OK(s.t, s.admin.Call(s.ctx, api.SubjectBucketPurge, &kvpb.BucketPurgeRequest{Bucket: "w", Background: true}, &first))
 	must.Equal(s.t, len(first.Next) > 0, true)

@@ -46,7 +46,7 @@ func TestServicesThatExitAreAwaited(t *testing.T) {
 			DependsOn map[string]struct{ Condition string } `yaml:"depends_on"`
 		}
 	}
-	must.OK(t, yaml.Unmarshal(must.Get(os.ReadFile(filepath.Join(repository, secureFile))), &project))
+	must.OK(t, yaml.Unmarshal(must.In(t).Get(os.ReadFile(filepath.Join(repository, secureFile))), &project))
 	for name, s := range project.Services {
 		awaited := false
 		for _, other := range project.Services {

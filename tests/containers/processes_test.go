@@ -150,7 +150,7 @@ func (p *processes) start(name string, visited map[string]bool) {
 	if p.started[name] != nil && p.started[name].Running() {
 		return
 	}
-	if must.Get(os.Stat(p.project.secret)).Mode()&0o004 == 0 {
+	if must.In(p.t).Get(os.Stat(p.project.secret)).Mode()&0o004 == 0 {
 		p.t.Fatalf("the user of the containers cannot read %s", p.project.secret)
 	}
 	cmd := p.command(name, service.Command)
@@ -200,7 +200,7 @@ func (p *processes) translate(service, text string) string {
 		return p.address(host, port)
 	})
 	paths := map[string]string{"/run/secrets/cluster": p.project.secret}
-	for _, program := range must.Get(filepath.Glob(filepath.Join(harness.Bin(), "kvorum*"))) {
+	for _, program := range must.In(p.t).Get(filepath.Glob(filepath.Join(harness.Bin(), "kvorum*"))) {
 		paths["/"+filepath.Base(program)] = program
 	}
 	for _, mount := range p.project.services[service].Volumes {

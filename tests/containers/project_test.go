@@ -75,5 +75,5 @@ func inRepository(path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
-	return must.Get(filepath.Abs(filepath.Join(repository, path)))
+	return must.OrPanic(filepath.Abs(filepath.Join(repository, path)))
 }

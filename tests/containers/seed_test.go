@@ -28,7 +28,7 @@ func testSeed(t *testing.T) {
 	s.up()
 	ca := filepath.Join(volumes, "certs/ca.crt")
 	logIn := func(password string) *client.Client {
-		c := must.Get(s.logIn(t.Context(), ca, nats.UserInfo("app", password)))
+		c := must.In(t).Get(s.logIn(t.Context(), ca, nats.UserInfo("app", password)))
 		t.Cleanup(func() { c.Close() })
 		return c
 	}
@@ -42,7 +42,7 @@ func testSeed(t *testing.T) {
 		}
 	}
 	must.OK(t, must.Err(app.Put(t.Context(), "/app/a", nil)))
-	host, _ := must.Get(app.Snapshot(t.Context(), client.Prefix("/config/"))).Get("/config/db/host")
+	host, _ := must.In(t).Get(app.Snapshot(t.Context(), client.Prefix("/config/"))).Get("/config/db/host")
 	if n := app.Conn().Stats().Reconnects; n != 0 || string(host.Value) != "first" {
 		t.Errorf("after the second run: %d reconnects, and the value %q", n, host.Value)
 	}

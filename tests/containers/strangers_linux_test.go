@@ -24,8 +24,8 @@ func TestClientsBeyondLoopback(t *testing.T) {
 		return
 	}
 	harness.Output(t, exec.Command("ip", "link", "set", "lo", "up"))
-	lan := must.Get(network.New())
-	host := must.Get(lan.Add("host"))
+	lan := must.In(t).Get(network.New())
+	host := must.In(t).Get(lan.Add("host"))
 	browser := stranger.Client{Connect: func(address string) (conn net.Conn, err error) {
 		err = lan.Inside(host, func() (err error) {
 			conn, err = net.Dial("tcp4", address)
@@ -89,7 +89,7 @@ func TestOnlyThePlainStackAllowsAnonymous(t *testing.T) {
 	var file struct {
 		Services map[string]struct{ Ports []string }
 	}
-	must.OK(t, yaml.Unmarshal(must.Get(os.ReadFile(inRepository(plainFile))), &file))
+	must.OK(t, yaml.Unmarshal(must.In(t).Get(os.ReadFile(inRepository(plainFile))), &file))
 	plain := loadProject(t, []string{"COMPOSE_FILE=" + plainFile})
 	secure := loadProject(t, []string{"COMPOSE_FILE=" + plainFile + ":" + secureFile})
 	for name, service := range plain.services {

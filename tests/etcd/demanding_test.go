@@ -85,7 +85,7 @@ func singleEtcd(t *testing.T) target {
 
 func (to target) connect(t *testing.T) *clientv3.Client {
 	t.Helper()
-	cl := must.Get(clientv3.New(clientv3.Config{Endpoints: []string{to.endpoint}, Logger: zap.NewNop()}))
+	cl := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: []string{to.endpoint}, Logger: zap.NewNop()}))
 	t.Cleanup(func() { cl.Close() })
 	return cl
 }
@@ -217,10 +217,10 @@ func reconnectStorm(t *testing.T, to target) error {
 // may answer some of such a flood with an error, but must answer all.
 func pipelinedPuts(t *testing.T, to target) error {
 	const puts = 30_000
-	nc := must.Get(nats.Connect(to.url, nats.NoReconnect()))
+	nc := must.In(t).Get(nats.Connect(to.url, nats.NoReconnect()))
 	defer nc.Close()
 	inbox, replies := nc.NewInbox(), make(chan *nats.Msg, puts)
-	must.Get(nc.ChanSubscribe(inbox+".*", replies))
+	must.In(t).Get(nc.ChanSubscribe(inbox+".*", replies))
 	go func() {
 		for i := range puts {
 			_ = nc.PublishRequest(fmt.Sprint(api.SubjectPut, "k", i%100), fmt.Sprint(inbox, ".", i), []byte("v")) // its reply will be missing

@@ -21,7 +21,7 @@ func TestGatewayFollowsItsNode(t *testing.T) {
 	ctx, leader := waittest.Context(t), c.Leader()
 	follower := (leader + 1) % 3
 	native := c.ClientOf(follower)
-	client := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd[follower : follower+1], Logger: zap.NewNop()}))
+	client := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd[follower : follower+1], Logger: zap.NewNop()}))
 	defer client.Close()
 	events := client.Watch(ctx, "k", clientv3.WithCreatedNotify())
 	<-events

@@ -50,8 +50,8 @@ func TestNativeLocksExcludeEtcds(t *testing.T) {
 	withID := func(sign int64) contend {
 		return func(t *testing.T, name string) (func() bool, func()) {
 			ctx, id := waittest.Context(t), sign*chosen.Add(1)
-			must.Get(pb.NewLeaseClient(etcd.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 600}))
-			s := must.Get(concurrency.NewSession(etcd, concurrency.WithLease(clientv3.LeaseID(id))))
+			must.In(t).Get(pb.NewLeaseClient(etcd.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 600}))
+			s := must.In(t).Get(concurrency.NewSession(etcd, concurrency.WithLease(clientv3.LeaseID(id))))
 			return inBackground(func() error { return concurrency.NewMutex(s, name).Lock(ctx) }), func() { must.OK(t, s.Close()) }
 		}
 	}
@@ -76,14 +76,14 @@ func TestNativeLocksExcludeEtcds(t *testing.T) {
 func handOver(t *testing.T, native *client.Client, name string, first, second contend) {
 	t.Parallel()
 	ctx := waittest.Context(t)
-	keys := func() []client.KeyValue { return must.Get(native.Range(ctx, client.Prefix(name+"/"))).KVs }
+	keys := func() []client.KeyValue { return must.In(t).Get(native.Range(ctx, client.Prefix(name+"/"))).KVs }
 	firstHolds, release := first(t, name)
 	waittest.Until(t, "the first to hold the name", firstHolds)
 	holder := keys()[0].Key
 
 	secondHolds, _ := second(t, name)
 	waittest.Until(t, "the second to queue", func() bool { return len(keys()) == 2 })
-	must.Equal(t, must.Get(native.Leader(ctx, name)).Key, holder)
+	must.Equal(t, must.In(t).Get(native.Leader(ctx, name)).Key, holder)
 	must.Equal(t, secondHolds(), false)
 
 	release()

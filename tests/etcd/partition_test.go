@@ -16,7 +16,7 @@ func TestClientLeavesPartitionedNode(t *testing.T) {
 	c.Nodes[0].Restart("--secret-file", must.TempFile(t, "secret", "a-secret-that-the-others-do-not-have"))
 	c.Nodes[0].AwaitLog("partitioned from the cluster")
 	c.AwaitPut("the others have a leader", c.ClientOf(1), "/ready", nil)
-	cli := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
+	cli := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
 	defer cli.Close()
 	const puts = 12 // the client uses its endpoints in turn
 	for range puts {

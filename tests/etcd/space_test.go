@@ -35,8 +35,8 @@ func onSingleNodes(t *testing.T, quota string, test func(*testing.T, *server)) {
 
 func deleteAndCompact(t *testing.T, c *clientv3.Client) {
 	ctx := waittest.Context(t)
-	deleted := must.Get(c.Delete(ctx, "k", clientv3.WithPrefix()))
-	must.Get(c.Compact(ctx, deleted.Header.Revision, clientv3.WithCompactPhysical()))
+	deleted := must.In(t).Get(c.Delete(ctx, "k", clientv3.WithPrefix()))
+	must.In(t).Get(c.Compact(ctx, deleted.Header.Revision, clientv3.WithCompactPhysical()))
 }
 
 // etcd-defrag decides by the difference between the two sizes.
@@ -45,22 +45,22 @@ func TestSizeInUse(t *testing.T) {
 		ctx, value := waittest.Context(t), strings.Repeat("v", 256<<10)
 		const keys, much = 96, 8 << 20
 		for i := range keys {
-			must.Get(s.client.Put(ctx, fmt.Sprint("k", i), value))
+			must.In(t).Get(s.client.Put(ctx, fmt.Sprint("k", i), value))
 		}
 		unused := func() int64 {
-			must.Get(s.client.Put(ctx, "k", "")) // etcd counts its free pages when it commits
-			status := must.Get(s.client.Status(ctx, s.endpoint))
+			must.In(t).Get(s.client.Put(ctx, "k", "")) // etcd counts its free pages when it commits
+			status := must.In(t).Get(s.client.Status(ctx, s.endpoint))
 			return status.DbSize - status.DbSizeInUse
 		}
-		must.Get(s.client.Compact(ctx, keys))
+		must.In(t).Get(s.client.Compact(ctx, keys))
 		if n := unused(); n > much && !s.real { // etcd's count depends on its batches
 			t.Errorf("%d bytes are unused before the delete", n)
 		}
-		must.Get(s.client.Delete(ctx, "k", clientv3.WithPrefix()))
+		must.In(t).Get(s.client.Delete(ctx, "k", clientv3.WithPrefix()))
 		unused()
 		deleteAndCompact(t, s.client)
 		waittest.Until(t, "unused space", func() bool { return unused() > much })
-		must.Get(s.client.Defragment(ctx, s.endpoint))
+		must.In(t).Get(s.client.Defragment(ctx, s.endpoint))
 		waittest.Until(t, "no unused space", func() bool { return unused() < much/8 })
 	})
 }
@@ -74,14 +74,16 @@ func TestDisarmAfterMakingRoom(t *testing.T) {
 			if _, err := s.client.Put(ctx, fmt.Sprint("k", i), value); !errors.Is(err, rpctypes.ErrNoSpace) {
 				must.OK(t, err)
 			}
-			alarms = must.Get(s.client.AlarmList(ctx)).Alarms
+			alarms = must.In(t).Get(s.client.AlarmList(ctx)).Alarms
 		}
-		must.Get(s.client.Delete(ctx, "k1", clientv3.WithRange("l")))
+		must.In(t).Get(s.client.Delete(ctx, "k1", clientv3.WithRange("l")))
 		deleteAndCompact(t, s.client)
-		must.Get(s.client.Defragment(ctx, s.endpoint))
-		disarm := func() int { return len(must.Get(s.client.AlarmDisarm(ctx, (*clientv3.AlarmMember)(alarms[0]))).Alarms) }
+		must.In(t).Get(s.client.Defragment(ctx, s.endpoint))
+		disarm := func() int {
+			return len(must.In(t).Get(s.client.AlarmDisarm(ctx, (*clientv3.AlarmMember)(alarms[0]))).Alarms)
+		}
 		waittest.Until(t, "the disarmed alarm", func() bool { return disarm() == 1 })
-		if n := disarm() + len(must.Get(s.client.AlarmList(ctx)).Alarms); n != 0 {
+		if n := disarm() + len(must.In(t).Get(s.client.AlarmList(ctx)).Alarms); n != 0 {
 			t.Errorf("%d alarms remain", n)
 		}
 	})

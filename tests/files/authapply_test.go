@@ -53,7 +53,7 @@ func (r realm) expect(got, want string) {
 // unchanged demands that do leaves the revision of users and roles alone.
 func (r realm) unchanged(do func()) {
 	r.t.Helper()
-	revision := func() string { return fmt.Sprint(must.Get(r.client.AuthStatus(r.ctx)).GetAuthRevision()) }
+	revision := func() string { return fmt.Sprint(must.In(r.t).Get(r.client.AuthStatus(r.ctx)).GetAuthRevision()) }
 	before := revision()
 	do()
 	r.expect(revision(), before)
@@ -105,7 +105,7 @@ user grant ci:org/repo all
 	}
 	app.Close()
 
-	nkey := must.Get(must.Get(nkeys.CreateUser()).PublicKey())
+	nkey := must.In(t).Get(must.In(t).Get(nkeys.CreateUser()).PublicKey())
 	r.must(must.Err(r.client.ChangeUsers(r.ctx,
 		client.SetLogin(&client.Login{Name: "app", Password: "by hand", Nkeys: []string{nkey}}),
 		client.GrantRole("app", "root"),
@@ -122,7 +122,7 @@ role grant app readwrite /both
 role grant app write /flip
 `)
 	r.apply(0, "no changes")
-	r.expect(strings.Join(must.Get(r.logIn("app", "hunter2").User(r.ctx, "app")).GetNkeys(), " "), nkey)
+	r.expect(strings.Join(must.In(t).Get(r.logIn("app", "hunter2").User(r.ctx, "app")).GetNkeys(), " "), nkey)
 }
 
 // accepts reports whether a password logs in.

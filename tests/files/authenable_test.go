@@ -35,9 +35,9 @@ func TestAuthEnableReplacesAnEarlierPassword(t *testing.T) {
 // While authentication was disabled, anybody could give root a password or an nkey.
 func TestAuthEnableKeepsOnlyTheCallersCredentials(t *testing.T) {
 	r := realm{single(t)}
-	own := must.Get(nkeys.CreateUser())
-	ownKey, otherKey := must.Get(own.PublicKey()), must.Get(must.Get(nkeys.CreateUser()).PublicKey())
-	r.write(tree{"given": "given\n", "own.key": string(must.Get(own.Seed()))})
+	own := must.In(t).Get(nkeys.CreateUser())
+	ownKey, otherKey := must.In(t).Get(own.PublicKey()), must.In(t).Get(must.In(t).Get(nkeys.CreateUser()).PublicKey())
+	r.write(tree{"given": "given\n", "own.key": string(must.In(t).Get(own.Seed()))})
 	secret := []string{"--secret-file", r.Nodes[0].Flag("--secret-file")}
 	setRoot := func(change *client.AuthChange) { r.must(must.Err(r.client.ChangeUsers(r.ctx, change))) }
 
@@ -46,7 +46,7 @@ func TestAuthEnableKeepsOnlyTheCallersCredentials(t *testing.T) {
 	setRoot(client.SetLogin(&client.Login{Name: "root", Nkeys: []string{ownKey, otherKey}}))
 	r.run(2, "--password-file", "auth", "enable", "--nkey-file", "own.key")
 	r.run(0, otherKey, "auth", "enable", "--nkey-file", "own.key", "--password-file", "given")
-	root := must.Get(r.logIn("root", "given").User(r.ctx, "root"))
+	root := must.In(t).Get(r.logIn("root", "given").User(r.ctx, "root"))
 	must.Equal(t, strings.Join(root.GetNkeys(), ","), ownKey)
 
 	r.run(0, "", append(secret, "user", "passwd", "root", "--no-password")...)

@@ -15,16 +15,16 @@ func TestDryRunChecksQuotas(t *testing.T) {
 	before := f.put(tree{"/other": ""})
 
 	// Each part fits, but both together do not.
-	must.Get(f.client.SetQuota(f.ctx, "/p/", client.QuotaAmounts{Keys: 199}))
+	must.In(t).Get(f.client.SetQuota(f.ctx, "/p/", client.QuotaAmounts{Keys: 199}))
 	f.run(1, "quota of 199 keys", "apply", "many.env", "/p/", "--dry-run", "--parts")
-	must.Get(f.client.SetQuota(f.ctx, "/p/", client.QuotaAmounts{Keys: 200}))
+	must.In(t).Get(f.client.SetQuota(f.ctx, "/p/", client.QuotaAmounts{Keys: 200}))
 	f.run(0, "", "apply", "many.env", "/p/", "--dry-run", "--parts")
 	if now := f.snapshot("/").Revision(); now != before {
 		t.Errorf("the dry runs have written revision %d", now)
 	}
 
 	// The new value fits, but not beside the version that the rule keeps.
-	must.Get(f.client.SetQuota(f.ctx, "/p/", client.QuotaAmounts{Bytes: 8}))
+	must.In(t).Get(f.client.SetQuota(f.ctx, "/p/", client.QuotaAmounts{Bytes: 8}))
 	f.run(0, "", "apply", "one.env", "/p/")
 	f.run(0, "", "apply", "longer.env", "/p/", "--dry-run", "--prune")
 	f.run(0, "", "retain", "/p/", "--versions", "2")
@@ -36,7 +36,7 @@ func TestUserListsOwnQuotas(t *testing.T) {
 	f := single(t)
 	f.put(tree{"/p/a": "1", "/q/a": "1"})
 	for prefix, keys := range map[string]int64{"/": 30, "/p/": 10, "/q/": 20} {
-		must.Get(f.client.SetQuota(f.ctx, prefix, client.QuotaAmounts{Keys: keys}))
+		must.In(t).Get(f.client.SetQuota(f.ctx, prefix, client.QuotaAmounts{Keys: keys}))
 	}
 	f.enableUsers(client.MayRead)
 	out := f.run(0, "", "quota", "list", "--user", "app:app")

@@ -41,7 +41,7 @@ func install(t *testing.T, name, pkg string) string {
 	}
 	building := dir + ".new"
 	// With the module cache as the first proxy, only the first build needs a network.
-	env := strings.Split(strings.TrimSpace(string(must.Get(exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()))), "\n")
+	env := strings.Split(strings.TrimSpace(string(must.In(t).Get(exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()))), "\n")
 	proxies := "file://" + strings.Join(env, "/cache/download,")
 	cmd := Go("install", "-trimpath", "-ldflags", "-s -w", pkg)
 	cmd.Env = append(cmd.Env, "GOBIN="+building, "CGO_ENABLED=0", "GOWORK=off", "GOPROXY="+proxies)

@@ -18,9 +18,9 @@ import (
 // advertised returns the addresses in the INFO of a leaf port.
 func advertised(ctx context.Context, t *testing.T, address string) []string {
 	t.Helper()
-	conn := must.Get(new(net.Dialer).DialContext(ctx, "tcp", address))
+	conn := must.In(t).Get(new(net.Dialer).DialContext(ctx, "tcp", address))
 	defer conn.Close()
-	line := must.Get(bufio.NewReader(conn).ReadString('\n'))
+	line := must.In(t).Get(bufio.NewReader(conn).ReadString('\n'))
 	var info struct {
 		URLs []string `json:"leafnode_urls"`
 	}
@@ -36,7 +36,7 @@ func TestNoLeafAddressIsAdvertised(t *testing.T) {
 		t.Errorf("by default, the node advertises %q", got)
 	}
 	c.Nodes[0].Restart("--leaf-old-servers")
-	must.Get(c.Client().Put(ctx, "/ready", nil))
+	must.In(t).Get(c.Client().Put(ctx, "/ready", nil))
 	got := advertised(ctx, t, c.Leafs[0])
 	if len(got) != 1 || must.Err(url.Parse("nats-leaf://"+got[0])) == nil {
 		t.Errorf("for old servers, the node advertises %q, want one address that they cannot parse", got)

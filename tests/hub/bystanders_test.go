@@ -58,13 +58,13 @@ func TestSlowSubscribersCostOnlyThemselves(t *testing.T) {
 	}
 	greedy := connect.NATS(t, c.URLs[leader], nats.SetCustomDialer(pacedDialer(paused)))
 	for range 1000 {
-		must.Get(greedy.SubscribeSync("kvwatch.copies"))
+		must.In(t).Get(greedy.SubscribeSync("kvwatch.copies"))
 	}
 	must.OK(t, greedy.Flush())
 
 	writer := c.ClientOf(leader)
-	must.Get(writer.Put(ctx, "/large", make([]byte, largeBytes)))
-	must.Get(writer.Put(ctx, "/copies", make([]byte, largeBytes/10)))
+	must.In(t).Get(writer.Put(ctx, "/large", make([]byte, largeBytes)))
+	must.In(t).Get(writer.Put(ctx, "/copies", make([]byte, largeBytes/10)))
 	// The congestion lasts beyond the time for which events wait, so that closed subscribers return during it.
 	for range 8 {
 		wait.Sleep(ctx, 500*time.Millisecond)
@@ -95,12 +95,12 @@ type bystander struct {
 
 func newBystander(ctx context.Context, t *testing.T, url, name string) *bystander {
 	b := &bystander{name: name, conn: connect.NATS(t, url, nats.NoReconnect())}
-	b.events = must.Get(b.conn.SubscribeSync("kvwatch." + name))
+	b.events = must.In(t).Get(b.conn.SubscribeSync("kvwatch." + name))
 	b.client = client.New(b.conn)
 	t.Cleanup(b.client.Close)
-	b.session = must.Get(b.client.NewSession(ctx, client.SessionTTL(client.DefaultTimeout)))
+	b.session = must.In(t).Get(b.client.NewSession(ctx, client.SessionTTL(client.DefaultTimeout)))
 	b.lock = client.NewMutex(b.session, "/locks/"+name)
-	must.Get(b.lock.Lock(ctx))
+	must.In(t).Get(b.lock.Lock(ctx))
 	return b
 }
 
@@ -117,7 +117,7 @@ func (b *bystander) work(ctx context.Context, t *testing.T) {
 
 func (b *bystander) expectEvents(ctx context.Context, t *testing.T) {
 	for i := range b.puts {
-		must.Equal(t, string(must.Get(b.events.NextMsgWithContext(ctx)).Data), strconv.Itoa(i))
+		must.Equal(t, string(must.In(t).Get(b.events.NextMsgWithContext(ctx)).Data), strconv.Itoa(i))
 	}
 }
 
@@ -136,7 +136,7 @@ func (f *followers) add(t *testing.T, url string, count int, pace func(bytes int
 			nats.ReconnectHandler(get))
 		complete := sync.OnceFunc(func() { f.complete.Add(1) })
 		for _, subject := range []string{largeSubject, inbox} {
-			must.Get(nc.Subscribe(subject, func(m *nats.Msg) {
+			must.In(t).Get(nc.Subscribe(subject, func(m *nats.Msg) {
 				if len(m.Data) == largeBytes {
 					complete()
 				} else {
@@ -144,7 +144,7 @@ func (f *followers) add(t *testing.T, url string, count int, pace func(bytes int
 				}
 			}))
 		}
-		must.Get(nc.Subscribe("_INBOX.beat."+strconv.Itoa(len(f.conns)), func(*nats.Msg) {}))
+		must.In(t).Get(nc.Subscribe("_INBOX.beat."+strconv.Itoa(len(f.conns)), func(*nats.Msg) {}))
 		must.OK(t, nc.Flush())
 		f.conns = append(f.conns, nc)
 	}

@@ -24,7 +24,7 @@ func TestGrantSendsOnlyTheNewlyReadableKeys(t *testing.T) {
 	}
 	root := c.EnableUsers(client.AddUser(&client.Login{Name: "hub", Password: "p"}), client.AddRole("app"),
 		grant("/web/"), grant("/db/"), client.GrantRole("hub", "app"))
-	put := func(key, value string) int64 { return must.Get(root.Put(ctx, key, []byte(value))).Revision }
+	put := func(key, value string) int64 { return must.In(t).Get(root.Put(ctx, key, []byte(value))).Revision }
 	awaitDelivery := func(revision int64) {
 		waittest.Until(t, "the delivery", func() bool {
 			status := new(kvpb.StatusResponse)
@@ -35,7 +35,7 @@ func TestGrantSendsOnlyTheNewlyReadableKeys(t *testing.T) {
 	put("/db/gone", "older than the link")
 	awaitDelivery(put("/jobs/old", "older than the link"))
 	h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c, Login: "hub:p"}}, Servers: 1, Config: steady})
-	sub := must.Get(h.Conn(hubtest.App, 0).SubscribeSync("kvwatch.>"))
+	sub := must.In(t).Get(h.Conn(hubtest.App, 0).SubscribeSync("kvwatch.>"))
 	h.Await()
 
 	// eventsAfter changes the permissions, which closes the link. It returns the events that the link gets when it is back. The
@@ -43,14 +43,14 @@ func TestGrantSendsOnlyTheNewlyReadableKeys(t *testing.T) {
 	markers := 0
 	eventsAfter := func(change *client.AuthChange, whileDown func()) (events []string) {
 		h.Servers[0].Signal(syscall.SIGSTOP)
-		must.Get(root.ChangeUsers(ctx, change))
+		must.In(t).Get(root.ChangeUsers(ctx, change))
 		whileDown()
 		markers++
 		revision := put("/web/"+strconv.Itoa(markers), "marker")
 		awaitDelivery(revision)
 		h.Servers[0].Signal(syscall.SIGCONT)
 		for {
-			m := must.Get(sub.NextMsgWithContext(ctx))
+			m := must.In(t).Get(sub.NextMsgWithContext(ctx))
 			if m.Subject == "kvwatch.web."+strconv.Itoa(markers) {
 				awaitDelivery(revision) // the link has confirmed it
 				return events
@@ -61,7 +61,7 @@ func TestGrantSendsOnlyTheNewlyReadableKeys(t *testing.T) {
 
 	must.DeepEqual(t, eventsAfter(client.RevokeSpan("app", client.Prefix("/db/")), func() {
 		put("/db/primary", "new")
-		must.Get(root.Delete(ctx, "/db/gone"))
+		must.In(t).Get(root.Delete(ctx, "/db/gone"))
 		put("/jobs/new", "1")
 		put("/cache/a", "1")
 		put("/secret", "1")
@@ -69,7 +69,7 @@ func TestGrantSendsOnlyTheNewlyReadableKeys(t *testing.T) {
 	must.DeepEqual(t, eventsAfter(grant("/jobs/"), func() {}), []string{"put jobs.new"})
 	must.DeepEqual(t, eventsAfter(grant("/db/"), func() {}), []string{"put db.primary", "delete db.gone"})
 	must.DeepEqual(t, eventsAfter(grant("/cache/"), func() {
-		must.Get(root.Compact(ctx, put("/secret", "2"), true))
+		must.In(t).Get(root.Compact(ctx, put("/secret", "2"), true))
 	}), []string{"put cache.a"})
 	// The link has had these permissions before.
 	must.DeepEqual(t, eventsAfter(client.RevokeSpan("app", client.Prefix("/cache/")), func() {}), nil)

@@ -24,7 +24,7 @@ func TestOnlyOtherAccountsHaveJetStream(t *testing.T) {
 	for _, operator := range []bool{false, true} {
 		h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c}}, Servers: 1, Operator: operator})
 		for account, want := range map[string]error{hubtest.App: jetstream.ErrJetStreamNotEnabledForAccount, hubtest.Other: nil} {
-			if _, err := must.Get(jetstream.New(h.Conn(account, 0))).AccountInfo(ctx); !errors.Is(err, want) {
+			if _, err := must.In(t).Get(jetstream.New(h.Conn(account, 0))).AccountInfo(ctx); !errors.Is(err, want) {
 				t.Errorf("%s, operator mode %t: %v, want %v", account, operator, err, want)
 			}
 		}
@@ -38,45 +38,45 @@ func TestWatchIgnoresMessagesOfJetStream(t *testing.T) {
 	h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c, Flags: keepJetStream}}, Servers: 1, Config: steady})
 	app := appClient(t, h, 0, "")
 	nc := app.Conn()
-	js := must.Get(jetstream.New(nc))
+	js := must.In(t).Get(jetstream.New(nc))
 	for name, send := range map[string]func(stream jetstream.StreamConfig, m *nats.Msg, to string){
 		"republish": func(stream jetstream.StreamConfig, m *nats.Msg, to string) {
 			stream.RePublish = &jetstream.RePublish{Source: m.Subject, Destination: to}
-			must.Get(js.CreateStream(ctx, stream))
-			must.Get(js.PublishMsg(ctx, m))
+			must.In(t).Get(js.CreateStream(ctx, stream))
+			must.In(t).Get(js.PublishMsg(ctx, m))
 		},
 		"get": func(stream jetstream.StreamConfig, m *nats.Msg, to string) {
 			stream.AllowDirect = true
-			must.Get(js.CreateStream(ctx, stream))
-			must.Get(js.PublishMsg(ctx, m))
+			must.In(t).Get(js.CreateStream(ctx, stream))
+			must.In(t).Get(js.PublishMsg(ctx, m))
 			must.OK(t, nc.PublishRequest("$JS.API.DIRECT.GET."+stream.Name, to, []byte(`{"seq":1}`)))
 		},
 		"consumer": func(stream jetstream.StreamConfig, m *nats.Msg, to string) {
-			must.Get(js.CreateStream(ctx, stream))
+			must.In(t).Get(js.CreateStream(ctx, stream))
 			m.Header.Set(api.HeaderKey, "/consumer") // it arrives under the stream's subject
-			must.Get(js.PublishMsg(ctx, m))
-			must.Get(js.CreatePushConsumer(ctx, stream.Name, jetstream.ConsumerConfig{DeliverSubject: to, AckPolicy: jetstream.AckNonePolicy}))
+			must.In(t).Get(js.PublishMsg(ctx, m))
+			must.In(t).Get(js.CreatePushConsumer(ctx, stream.Name, jetstream.ConsumerConfig{DeliverSubject: to, AckPolicy: jetstream.AckNonePolicy}))
 		},
 	} {
 		key, subject := "/"+name, api.SubjectWatch+name
-		plain, w := must.Get(nc.SubscribeSync(subject)), must.Get(app.Watch(ctx, client.Key(key)))
+		plain, w := must.In(t).Get(nc.SubscribeSync(subject)), must.In(t).Get(app.Watch(ctx, client.Key(key)))
 		var event *nats.Msg
 		var revision int64
 		for event == nil || event.Header.Get(api.HeaderRevision) != fmt.Sprint(revision) { // the subscription has to reach the node
 			if pending, _, _ := plain.Pending(); pending == 0 {
-				revision = must.Get(app.Put(ctx, key, []byte("real"))).Revision
+				revision = must.In(t).Get(app.Put(ctx, key, []byte("real"))).Revision
 			}
 			event, _ = plain.NextMsg(time.Second)
 		}
-		for must.Get(w.Next(ctx)).Revision < revision {
+		for must.In(t).Get(w.Next(ctx)).Revision < revision {
 		}
 		copied := &nats.Msg{Subject: "stored." + name, Header: event.Header, Data: []byte("stored")}
 		copied.Header.Set(api.HeaderRevision, fmt.Sprint(revision+1))
 		send(jetstream.StreamConfig{Name: name, Subjects: []string{copied.Subject}, Storage: jetstream.MemoryStorage}, copied, subject)
-		for string(must.Get(plain.NextMsgWithContext(ctx)).Data) != "stored" {
+		for string(must.In(t).Get(plain.NextMsgWithContext(ctx)).Data) != "stored" {
 		}
-		must.Get(app.Put(ctx, key, []byte("real")))
-		if got := must.Get(w.Next(ctx)).Events[0].KV.Value; string(got) != "real" {
+		must.In(t).Get(app.Put(ctx, key, []byte("real")))
+		if got := must.In(t).Get(w.Next(ctx)).Events[0].KV.Value; string(got) != "real" {
 			t.Errorf("%s: the watch got %q", name, got)
 		}
 	}

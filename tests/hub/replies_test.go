@@ -27,20 +27,20 @@ func TestLeafRequireReply(t *testing.T) {
 			store := hubtest.Store{Cluster: c, Login: login, Flags: []string{"--nats-kv-domain", "kvorum", "--keep-jetstream"}}
 			h := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{store}, Config: steady})
 			nc := h.Conn(hubtest.App, 0)
-			bucket := must.Get(must.Get(jetstream.NewWithDomain(nc, "kvorum")).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
+			bucket := must.In(t).Get(must.In(t).Get(jetstream.NewWithDomain(nc, "kvorum")).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
 			exists := func(key string) bool {
 				_, err := direct.Get(ctx, key)
 				return err == nil
 			}
 			c.AwaitPut("the first write", direct, "/plain", nil)
 
-			js := must.Get(jetstream.New(nc))
-			stream := must.Get(js.CreateStream(ctx, jetstream.StreamConfig{
+			js := must.In(t).Get(jetstream.New(nc))
+			stream := must.In(t).Get(js.CreateStream(ctx, jetstream.StreamConfig{
 				Name: "own", Subjects: []string{"own"}, AllowDirect: true, RePublish: &jetstream.RePublish{Source: "own", Destination: "kv.put.forged.republish"},
 			}))
-			must.Get(js.Publish(ctx, "own", []byte("forged")))
+			must.In(t).Get(js.Publish(ctx, "own", []byte("forged")))
 			must.OK(t, nc.PublishRequest("$JS.API.DIRECT.GET.own.own", "kv.put.forged.get", nil))
-			must.Get(nc.Subscribe("echo", func(m *nats.Msg) { _ = m.Respond(m.Data) }))
+			must.In(t).Get(nc.Subscribe("echo", func(m *nats.Msg) { _ = m.Respond(m.Data) }))
 			for _, reply := range []string{"kv.put.forged.service", "kv.delete.plain"} {
 				must.OK(t, nc.PublishRequest("echo", reply, nil))
 			}
@@ -48,13 +48,13 @@ func TestLeafRequireReply(t *testing.T) {
 			for _, subject := range []string{"kv.put.forged.republish", "kv.put.forged.get", "kv.put.forged.service", "kv.delete.plain", "$KV.b.forged"} {
 				node.AwaitLog("subject=" + subject)
 			}
-			pushed := must.Get(nc.SubscribeSync("kv.put.forged.push"))
-			must.Get(stream.CreatePushConsumer(ctx, jetstream.ConsumerConfig{DeliverSubject: pushed.Subject}))
-			must.Get(pushed.NextMsgWithContext(ctx))
+			pushed := must.In(t).Get(nc.SubscribeSync("kv.put.forged.push"))
+			must.In(t).Get(stream.CreatePushConsumer(ctx, jetstream.ConsumerConfig{DeliverSubject: pushed.Subject}))
+			must.In(t).Get(pushed.NextMsgWithContext(ctx))
 
 			// Requests pass, and so do the plain publishes of a client at the node.
 			request(ctx, t, nc, "kv.put.asked", "")
-			must.Get(bucket.Create(ctx, "forged", nil))
+			must.In(t).Get(bucket.Create(ctx, "forged", nil))
 			must.OK(t, direct.Conn().Publish("kv.put.direct", nil))
 			c.Until("a plain publish at the node", func(context.Context) bool { return exists("/direct") })
 			if list := string(request(ctx, t, nc, api.SubjectList, "").Data); strings.Contains(list, `"/forged`) || !exists("/plain") {

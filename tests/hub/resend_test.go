@@ -31,12 +31,12 @@ func TestReturningLinkGetsTheNewestEvents(t *testing.T) {
 		client.GrantSpan("app", client.MayReadWrite, client.Prefix("/app/")), client.GrantRole("hub", "app"))
 	h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c, Login: "hub:p"}}, Config: steady})
 	nc := h.Conn(hubtest.App, 0)
-	sub := must.Get(nc.SubscribeSync("kvwatch.>"))
+	sub := must.In(t).Get(nc.SubscribeSync("kvwatch.>"))
 	waittest.Until(t, "the saved positions", func() bool {
 		data, _ := os.ReadFile(filepath.Join(c.Nodes[0].Flag("--data-dir"), "leaf-links.json")) // it may not exist yet
 		return bytes.Count(data, []byte("connected")) == len(h.Servers)
 	})
-	put := func(key, value string) int64 { return must.Get(root.Put(ctx, key, []byte(value))).Revision }
+	put := func(key, value string) int64 { return must.In(t).Get(root.Put(ctx, key, []byte(value))).Revision }
 	for _, s := range h.Servers {
 		s.Signal(syscall.SIGSTOP)
 	}
@@ -67,15 +67,15 @@ func TestResendAfterABriefLinkIsReportedWhenStuck(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
 	c.AwaitVersion(1, roster.Version)
 	link := func(send, until string) net.Conn {
-		conn := must.Get(net.Dial("tcp", c.Leafs[0]))
+		conn := must.In(t).Get(net.Dial("tcp", c.Leafs[0]))
 		context.AfterFunc(ctx, func() { conn.Close() })
-		must.Get(fmt.Fprint(conn, `CONNECT {"name":"edge","headers":true}`+"\r\n"+send+"\r\n"))
+		must.In(t).Get(fmt.Fprint(conn, `CONNECT {"name":"edge","headers":true}`+"\r\n"+send+"\r\n"))
 		for lines := bufio.NewScanner(conn); lines.Text() != until; {
 			if !lines.Scan() {
 				t.Fatalf("the link has ended before %q: %v", until, lines.Err())
 			}
 			if lines.Text() == "PING" {
-				must.Get(fmt.Fprint(conn, "PONG\r\n"))
+				must.In(t).Get(fmt.Fprint(conn, "PONG\r\n"))
 			}
 		}
 		return conn
@@ -100,7 +100,7 @@ func TestLinkReturnsToARebuiltNode(t *testing.T) {
 	node.Restart("--leaf-listen", c.Leafs[0])
 	h := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c}}, Config: steady})
 	nc := h.Conn(hubtest.App, 0)
-	sub := must.Get(nc.SubscribeSync("kvwatch.db"))
+	sub := must.In(t).Get(nc.SubscribeSync("kvwatch.db"))
 	must.OK(t, nc.Flush())
 	waittest.Until(t, "the link's position at another node", func() bool {
 		_, err := os.Stat(filepath.Join(c.Nodes[0].Flag("--data-dir"), "leaf-links.json"))
@@ -110,7 +110,7 @@ func TestLinkReturnsToARebuiltNode(t *testing.T) {
 	c.AwaitPut("the failover", cl, "/db", []byte("old"))
 	c.AwaitPut("the second put", cl, "/db", []byte("new"))
 	node.Start()
-	if got := string(must.Get(sub.NextMsgWithContext(ctx)).Data); got != "new" {
+	if got := string(must.In(t).Get(sub.NextMsgWithContext(ctx)).Data); got != "new" {
 		t.Fatalf("the subscriber has got %q", got)
 	}
 
@@ -130,6 +130,6 @@ func TestLinkReturnsToARebuiltNode(t *testing.T) {
 		other.Signal(syscall.SIGCONT)
 	}
 	for got := ""; got != "newest"; { // the last one may be repeated
-		got = string(must.Get(sub.NextMsgWithContext(ctx)).Data)
+		got = string(must.In(t).Get(sub.NextMsgWithContext(ctx)).Data)
 	}
 }

@@ -27,7 +27,7 @@ func linkedServer(t *testing.T, c *harness.Cluster, name, linkAccount, own, leaf
 		harness.Run(t, "kvorum", "nats-config", "--account", "APP", "--link-account", linkAccount, c.Leafs[0]))
 	path := filepath.Join(t.TempDir(), "nats.conf")
 	must.WriteFile(t, path, fmt.Sprintf("server_name: %s\nno_auth_user: app\n%s\n%s", name, own, text))
-	return natstest.Start(t, must.Get(server.ProcessConfigFile(path)))
+	return natstest.Start(t, must.In(t).Get(server.ProcessConfigFile(path)))
 }
 
 // expectOnce writes through each server, and fails unless each write is applied once and reaches a subscriber at each server once.
@@ -36,13 +36,13 @@ func expectOnce(ctx context.Context, t *testing.T, servers ...*server.Server) {
 	var subs []*nats.Subscription
 	for _, s := range servers {
 		nc := connect.NATS(t, s.ClientURL())
-		conns, subs = append(conns, nc), append(subs, must.Get(nc.SubscribeSync("kvwatch.db")))
+		conns, subs = append(conns, nc), append(subs, must.In(t).Get(nc.SubscribeSync("kvwatch.db")))
 		request(ctx, t, nc, api.SubjectStatus, "") // follows the subscription over the link
 	}
 	for version := 1; version <= 20*len(servers); version++ {
-		must.Get(conns[version%len(conns)].RequestWithContext(ctx, "kv.put.db", nil))
+		must.In(t).Get(conns[version%len(conns)].RequestWithContext(ctx, "kv.put.db", nil))
 		for i, sub := range subs {
-			if got := must.Get(sub.NextMsgWithContext(ctx)).Header.Get(api.HeaderVersion); got != fmt.Sprint(version) {
+			if got := must.In(t).Get(sub.NextMsgWithContext(ctx)).Header.Get(api.HeaderVersion); got != fmt.Sprint(version) {
 				t.Fatalf("the subscriber at %s has got version %s, want %d", servers[i].Name(), got, version)
 			}
 		}
@@ -71,7 +71,7 @@ func TestSuperclusterGetsEachEventOnce(t *testing.T) {
 func TestEdgeServerWithALinkOfItsOwn(t *testing.T) {
 	ctx := begin(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
-	deny := regexp.MustCompile(`deny_(im|ex)ports: .*`).FindAllString(string(must.Get(os.ReadFile("../../docs/reference/nats-hubs.md"))), -1)
+	deny := regexp.MustCompile(`deny_(im|ex)ports: .*`).FindAllString(string(must.In(t).Get(os.ReadFile("../../docs/reference/nats-hubs.md"))), -1)
 	port := harness.FreePorts(t, 1)[0]
 	hub := linkedServer(t, c, "hub", "KVORUM", "", fmt.Sprintf("listen: %q\nremotes: [", port))
 	edge := linkedServer(t, c, "edge", "KVORUM", "", fmt.Sprintf(`remotes: [{ url: "nats://app:app@%s", account: APP, %s }, `, port, strings.Join(deny, ", ")))
@@ -79,7 +79,7 @@ func TestEdgeServerWithALinkOfItsOwn(t *testing.T) {
 	expectOnce(ctx, t, hub, edge)
 	hub.Shutdown()
 	nc := connect.NATS(t, edge.ClientURL())
-	sub := must.Get(nc.SubscribeSync("kvwatch.alone"))
+	sub := must.In(t).Get(nc.SubscribeSync("kvwatch.alone"))
 	request(ctx, t, nc, "kv.put.alone", "")
-	must.Get(sub.NextMsgWithContext(ctx))
+	must.In(t).Get(sub.NextMsgWithContext(ctx))
 }

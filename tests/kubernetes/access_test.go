@@ -82,7 +82,7 @@ func TestWhoMayConnect(t *testing.T) {
 		"earlier, with its certificates": {values: clientCertificates, live: &liveRelease{secret: openRelease}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			all := decodeText(t, must.Get(renderRelease(load(t), parse(t, c.values), "", c.live)))
+			all := decodeText(t, must.In(t).Get(renderRelease(load(t), parse(t, c.values), "", c.live)))
 			root := ""
 			for _, o := range all {
 				if job, ok := o.(*batch.Job); ok {

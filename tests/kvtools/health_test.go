@@ -26,7 +26,7 @@ func TestHealthChecks(t *testing.T) {
 	c.EnableUsers()
 	asked, other := (leader+1)%3, (leader+2)%3
 	js := dial(t, c.URLs[asked], nats.UserInfo("root", "root"))
-	must.Get(js.CreateKeyValue(bounded(t), jetstream.KeyValueConfig{Bucket: "db", Replicas: 3}))
+	must.In(t).Get(js.CreateKeyValue(bounded(t), jetstream.KeyValueConfig{Bucket: "db", Replicas: 3}))
 	await := func(line, want string) {
 		t.Helper()
 		c.Until("nats "+line+" to print "+want, func(ctx context.Context) bool {

@@ -36,7 +36,7 @@ type migration struct {
 }
 
 func dial(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream {
-	return must.Get(jetstream.New(connect.NATS(t, url, opts...), jetstream.WithDefaultTimeout(patience)))
+	return must.In(t).Get(jetstream.New(connect.NATS(t, url, opts...), jetstream.WithDefaultTimeout(patience)))
 }
 
 func (m *migration) command(flags ...string) *exec.Cmd {
@@ -76,13 +76,13 @@ func (m *migration) fails(want string, flags ...string) string {
 
 func (m *migration) put(key string, values ...string) {
 	for _, v := range values {
-		must.Get(m.source.PutString(m.ctx, key, v))
+		must.In(m).Get(m.source.PutString(m.ctx, key, v))
 	}
 }
 
 // entries returns the history of each key of the bucket.
 func (m *migration) entries(js jetstream.JetStream) map[string][]string {
-	w := must.Get(must.Get(js.KeyValue(m.ctx, m.bucket)).WatchAll(m.ctx, jetstream.IncludeHistory()))
+	w := must.In(m).Get(must.In(m).Get(js.KeyValue(m.ctx, m.bucket)).WatchAll(m.ctx, jetstream.IncludeHistory()))
 	defer w.Stop()
 	all := map[string][]string{}
 	for e := <-w.Updates(); e != nil; e = <-w.Updates() {
@@ -107,7 +107,7 @@ func (m *migration) wantValue(key, want string) {
 }
 
 func (m *migration) putNative(key, value string) {
-	must.Get(m.native.Put(m.ctx, "/"+m.bucket+"/"+key, []byte(value)))
+	must.In(m).Get(m.native.Put(m.ctx, "/"+m.bucket+"/"+key, []byte(value)))
 }
 
 func (m *migration) awaitKey(key string) {
@@ -129,7 +129,7 @@ func TestImport(t *testing.T) {
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			m := &migration{T: t, ctx: bounded(t), bucket: bucket, url: url, cluster: c, native: c.Client(), from: dial(t, url), to: dial(t, c.URLs[0])}
-			m.source = must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: bucket, History: 3}))
+			m.source = must.In(t).Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: bucket, History: 3}))
 			test(m)
 		})
 	}
@@ -157,19 +157,19 @@ func testHistory(m *migration) {
 func testSettings(m *migration) {
 	config := jetstream.KeyValueConfig{Bucket: m.bucket, Description: "sessions", History: 2, TTL: time.Hour, LimitMarkerTTL: time.Minute,
 		MaxValueSize: 500, MaxBytes: 1 << 20, Metadata: map[string]string{"team": "a"}}
-	m.source = must.Get(m.from.UpdateKeyValue(m.ctx, config))
+	m.source = must.In(m).Get(m.from.UpdateKeyValue(m.ctx, config))
 	m.put("long", "1")
-	must.Get(m.source.Create(m.ctx, "short", []byte("1"), jetstream.KeyTTL(30*time.Minute)))
+	must.In(m).Get(m.source.Create(m.ctx, "short", []byte("1"), jetstream.KeyTTL(30*time.Minute)))
 	if _, warnings := m.imports(); strings.Contains(warnings, "max_bytes") {
 		m.Errorf("the warnings are %q", warnings)
 	}
 	for key, life := range map[string]time.Duration{"long": time.Hour, "short": 30 * time.Minute} {
-		if ttl := must.Get(m.native.Get(m.ctx, "/settings/"+key)).TTL; ttl >= life || ttl < life-patience {
+		if ttl := must.In(m).Get(m.native.Get(m.ctx, "/settings/"+key)).TTL; ttl >= life || ttl < life-patience {
 			m.Errorf("%s has %v left of %v", key, ttl, life)
 		}
 	}
 	// A program that creates its bucket at every start finds the same settings.
-	must.Get(m.to.CreateKeyValue(m.ctx, config))
+	must.In(m).Get(m.to.CreateKeyValue(m.ctx, config))
 }
 
 func testConflicts(m *migration) {
@@ -190,7 +190,7 @@ func testConflicts(m *migration) {
 	m.wantValue("other", "native")
 
 	// A later import does not undo a delete in Kvorum.
-	must.Get(m.native.Delete(m.ctx, "/conflicts/new"))
+	must.In(m).Get(m.native.Delete(m.ctx, "/conflicts/new"))
 	m.fails(`(2): "/conflicts/new", "/conflicts/other"`)
 	m.want(importResult{Copied: 2, Present: 1}, "--on-conflict", "overwrite")
 	m.wantValue("other", "source")
@@ -200,18 +200,18 @@ func testConflicts(m *migration) {
 
 // The source's keys keep their TTL, and those of programs that run against Kvorum are overwritten only on request.
 func testEphemeral(m *migration) {
-	must.Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: time.Hour}))
+	must.In(m).Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: time.Hour}))
 	for _, key := range []string{"leased", "beat", "copied"} {
 		m.put(key, "old", "source")
 	}
-	must.Get(m.native.Put(m.ctx, "/ephemeral/leased", []byte("native"), client.WithLease(must.Get(m.native.GrantLease(m.ctx, time.Hour)).ID)))
-	must.Get(m.native.Put(m.ctx, "/ephemeral/beat", []byte("native"), client.WithTTL(time.Hour)))
+	must.In(m).Get(m.native.Put(m.ctx, "/ephemeral/leased", []byte("native"), client.WithLease(must.In(m).Get(m.native.GrantLease(m.ctx, time.Hour)).ID)))
+	must.In(m).Get(m.native.Put(m.ctx, "/ephemeral/beat", []byte("native"), client.WithTTL(time.Hour)))
 	if r, stderr := m.imports("--on-conflict", "overwrite"); r.Copied != 2 || !strings.Contains(stderr, "skipped 2 keys") {
 		m.Errorf("%+v: %s", r, stderr)
 	}
 	m.wantValue("leased", "native")
 	m.wantValue("beat", "native")
-	if kv := must.Get(m.native.Get(m.ctx, "/ephemeral/copied")); kv.TTL == 0 {
+	if kv := must.In(m).Get(m.native.Get(m.ctx, "/ephemeral/copied")); kv.TTL == 0 {
 		m.Error("the copy has no TTL")
 	}
 	m.put("copied", "newer")
@@ -237,17 +237,17 @@ func testRemoved(m *migration) {
 }
 
 func testRemovedWithTTL(m *migration) {
-	must.Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: 24 * time.Hour}))
+	must.In(m).Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: 24 * time.Hour}))
 	testRemoved(m)
 }
 
 // A key that has expired at the source is no conflict, although its copy has time left.
 func testExpired(m *migration) {
-	must.Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: time.Hour}))
+	must.In(m).Get(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: time.Hour}))
 	m.want(importResult{})
-	created := must.Get(m.from.Stream(m.ctx, "KV_expired")).CachedInfo().Created.UTC()
+	created := must.In(m).Get(m.from.Stream(m.ctx, "KV_expired")).CachedInfo().Created.UTC()
 	note := fmt.Sprintf("imported: revision 1 of %s from the JetStream bucket created %s", created.Add(-2*time.Hour).Format(time.RFC3339), created.Format(time.RFC3339Nano))
-	must.Get(m.native.Put(client.WithNote(m.ctx, note), "/expired/old", []byte("1"), client.WithTTL(time.Hour)))
+	must.In(m).Get(m.native.Put(client.WithNote(m.ctx, note), "/expired/old", []byte("1"), client.WithTTL(time.Hour)))
 	m.want(importResult{Deleted: 1})
 }
 
@@ -256,7 +256,7 @@ func testRecreated(m *migration) {
 	m.put("a", "old", "old")
 	m.want(importResult{Copied: 2})
 	m.from.DeleteKeyValue(m.ctx, m.bucket)
-	m.source = must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
+	m.source = must.In(m).Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
 	m.put("a", "new")
 	m.fails(`"/recreated/a"`)
 	m.want(importResult{Copied: 1}, "--on-conflict", "overwrite")
@@ -267,7 +267,7 @@ func testRecreated(m *migration) {
 func testInterrupted(m *migration) {
 	const keys = 1500
 	for i := range 2 * keys {
-		must.Get(m.from.PublishAsync(fmt.Sprintf("$KV.interrupted.%d", i%keys), fmt.Append(nil, i)))
+		must.In(m).Get(m.from.PublishAsync(fmt.Sprintf("$KV.interrupted.%d", i%keys), fmt.Append(nil, i)))
 	}
 	<-m.from.PublishAsyncComplete()
 	running := harness.Background(m.T, m.command("--until-idle", "1h"))
@@ -295,7 +295,7 @@ func testWrittenMeanwhile(m *migration) {
 // Some clients send keys that nats.go rejects.
 func testUncheckedKeys(m *migration) {
 	for _, key := range []string{"user:1", "user=x3A1", "é.a*"} {
-		must.Get(m.from.Publish(m.ctx, "$KV.unchecked."+key, []byte(key)))
+		must.In(m).Get(m.from.Publish(m.ctx, "$KV.unchecked."+key, []byte(key)))
 	}
 	m.want(importResult{Copied: 3})
 	m.wantEqual()
@@ -304,15 +304,15 @@ func testUncheckedKeys(m *migration) {
 }
 
 func testRefusals(m *migration) {
-	must.Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 1}))
+	must.In(m).Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 1}))
 	m.fails("exists with a history of 1")
-	must.Get(m.to.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
-	must.Get(m.from.Publish(m.ctx, "$KV.refusals."+strings.Repeat(":.", 1000)+"a", nil))
+	must.In(m).Get(m.to.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
+	must.In(m).Get(m.from.Publish(m.ctx, "$KV.refusals."+strings.Repeat(":.", 1000)+"a", nil))
 	m.fails("more than 4096")
 	m.fails("JetStream does not respond", "--source-domain", "other")
 	m.bucket = "mirror"
 	m.fails("the source has no bucket mirror")
-	must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, Mirror: &jetstream.StreamSource{Name: "refusals"}}))
+	must.In(m).Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, Mirror: &jetstream.StreamSource{Name: "refusals"}}))
 	m.fails("is a mirror")
 }
 
@@ -320,12 +320,12 @@ func testSecureSource(m *migration) {
 	dir := m.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	harness.Output(m.T, exec.Command(filepath.Join(harness.Bin(), "kvorum"), "cert", "ensure", "--dir", dir, "--host", "127.0.0.1", "node=source"))
-	config := must.Get(server.GenTLSConfig(&server.TLSConfigOpts{CertFile: file("source.crt"), KeyFile: file("source.key"), CaFile: file("ca.crt"), Verify: true}))
+	config := must.In(m).Get(server.GenTLSConfig(&server.TLSConfigOpts{CertFile: file("source.crt"), KeyFile: file("source.key"), CaFile: file("ca.crt"), Verify: true}))
 	s := startJetStream(m.T, server.Options{TLSConfig: config, TLSVerify: true, TLSTimeout: patience.Seconds(), AuthTimeout: patience.Seconds(),
 		Username: "app", Password: "s3cret", JetStreamDomain: "old"})
 	m.url = s.ClientURL()
 	m.from = dial(m.T, m.url, nats.UserInfo("app", "s3cret"), nats.RootCAs(file("ca.crt")), nats.ClientCert(file("source.crt"), file("source.key")))
-	m.source = must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+	m.source = must.In(m).Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
 	m.put("a", "1")
 	os.WriteFile(file("password"), []byte("s3cret\n"), 0o600)
 
@@ -345,7 +345,7 @@ func testSourceInOperatorMode(m *migration) {
 	hub := hubtest.Start(m.T, hubtest.Options{Servers: 1, Operator: true})
 	m.url = hub.URL(hubtest.App)
 	m.from = dial(m.T, m.url, hub.Login(hubtest.App), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1))
-	m.source = must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+	m.source = must.In(m).Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
 	m.put("a", "1")
 
 	m.fails("Authorization Violation")

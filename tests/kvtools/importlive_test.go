@@ -18,12 +18,12 @@ import (
 func TestImportBesideAWriter(t *testing.T) {
 	m := startMigration(t, server.Options{})
 	m.bucket = "live"
-	m.source = must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+	m.source = must.In(t).Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
 	m.put("a", "1")
 
 	var mu sync.Mutex
 	stopped := false
-	must.Get(m.from.Conn().Subscribe("$JS.API.CONSUMER.CREATE.>", func(*nats.Msg) { // write whenever an import starts to read
+	must.In(t).Get(m.from.Conn().Subscribe("$JS.API.CONSUMER.CREATE.>", func(*nats.Msg) { // write whenever an import starts to read
 		mu.Lock()
 		defer mu.Unlock()
 		if !stopped {

@@ -26,7 +26,7 @@ func TestPropertiesOfMigrations(t *testing.T) {
 	type settings = kvpb.BucketSettings
 	const key, refused = `: 1, such as "/B/k"`, "nothing was changed. Entries that cannot be imported: 1, such as "
 	m := startMigration(t, server.Options{MaxPayload: 2 << 20})
-	lease := client.WithLease(must.Get(m.native.GrantLease(m.ctx, time.Hour+time.Millisecond)).ID)
+	lease := client.WithLease(must.In(t).Get(m.native.GrantLease(m.ctx, time.Hour+time.Millisecond)).ID)
 	etcdKey := func(version, lease int64, valueBytes int) *kvpb.KeyValue {
 		return &kvpb.KeyValue{Key: []byte("/k"), Value: make([]byte, valueBytes), CreateRevision: 2, ModRevision: 1 + version, Version: version, Lease: lease}
 	}
@@ -46,7 +46,7 @@ func TestPropertiesOfMigrations(t *testing.T) {
 			ConsumerLimits: jetstream.StreamConsumerLimits{InactiveThreshold: time.Hour}, RePublish: &jetstream.RePublish{Source: ">", Destination: "copy.>"},
 		}, "k", 1), []string{"omitted: allow_atomic, consumer_limits, deny_purge, first_seq, max_bytes, max_consumers, max_msgs, republish\n"}},
 		{"import: existing settings", func(m *migration) string {
-			must.Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, Description: "old"}))
+			must.In(t).Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, Description: "old"}))
 			return importOf(config{}, "k", 1)(m)
 		}, []string{"the existing bucket keeps", "description"}},
 		{"import: headers", importOf(config{}, "k", 1, "Content-Type", "text"), []string{"headers were omitted" + key}},
@@ -101,13 +101,13 @@ func importOf(c jetstream.StreamConfig, key string, valueBytes int, header ...st
 	return func(m *migration) string {
 		prefix := "$KV." + m.bucket + "."
 		c.Name, c.Subjects, c.MaxMsgsPerSubject = "KV_"+m.bucket, []string{prefix + ">"}, 3
-		must.Get(m.from.CreateStream(m.ctx, c))
-		must.Get(m.from.Publish(m.ctx, prefix+"first", nil))
+		must.In(m.T).Get(m.from.CreateStream(m.ctx, c))
+		must.In(m.T).Get(m.from.Publish(m.ctx, prefix+"first", nil))
 		entry := &nats.Msg{Subject: prefix + key, Data: make([]byte, valueBytes)}
 		if header != nil {
 			entry.Header = nats.Header{header[0]: header[1:]}
 		}
-		must.Get(m.from.PublishMsg(m.ctx, entry))
+		must.In(m.T).Get(m.from.PublishMsg(m.ctx, entry))
 		warnings := m.stderr("import", "nats-kv", m.url, m.bucket)
 		if warnings == "" {
 			m.wantEqual()
@@ -122,7 +122,7 @@ func exportOf(s *kvpb.BucketSettings, opts ...client.WriteOption) func(*migratio
 		s.History = 3
 		must.OK(m.T, m.native.Call(m.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: m.bucket, Settings: s}, new(kvpb.BucketResponse)))
 		m.putNative("k", "1")
-		must.Get(m.native.Put(client.WithNote(m.ctx, "why"), "/"+m.bucket+"/k", nil, opts...))
+		must.In(m.T).Get(m.native.Put(client.WithNote(m.ctx, "why"), "/"+m.bucket+"/k", nil, opts...))
 		return m.stderr("export", "nats-kv", m.url, m.bucket)
 	}
 }
@@ -131,10 +131,10 @@ func exportOf(s *kvpb.BucketSettings, opts ...client.WriteOption) func(*migratio
 func etcdImportOf(versions ...*kvpb.KeyValue) func(*migration) string {
 	return func(m *migration) string {
 		path := filepath.Join(m.TempDir(), "db")
-		f := must.Get(etcddb.Create(path))
+		f := must.In(m.T).Get(etcddb.Create(path))
 		defer f.Abandon()
 		must.OK(m.T, f.Add(&kvpb.BackupPage{Revision: 9, Kvs: versions, Leases: []*kvpb.BackupLease{{Id: 5, TtlMillis: 60_000}}}))
-		must.Get(f.Finish())
+		must.In(m.T).Get(f.Finish())
 		return m.stderr("import", "etcd", path, path+".backup")
 	}
 }

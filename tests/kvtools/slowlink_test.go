@@ -21,9 +21,9 @@ func TestMigrationsOverASlowLink(t *testing.T) {
 			m := startMigration(t, server.Options{})
 			m.bucket = "b"
 			origin := map[string]jetstream.JetStream{"import": m.from, "export": m.to}[command]
-			kv := must.Get(origin.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+			kv := must.In(t).Get(origin.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
 			for i := range map[string]int{"import": 2, "export": 8}[command] { // an import reads them twice
-				must.Get(kv.Put(m.ctx, fmt.Sprint(i), make([]byte, 300_000)))
+				must.In(t).Get(kv.Put(m.ctx, fmt.Sprint(i), make([]byte, 300_000)))
 			}
 			link := relay.Start(t, strings.TrimPrefix(m.url, "nats://"), relay.Link{UpBytesPerSecond: 200_000, DownBytesPerSecond: 200_000})
 			harness.Run(t, "kvorum", "--server", m.cluster.URLs[0], command, "nats-kv", "nats://"+link.Address)

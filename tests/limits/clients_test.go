@@ -51,13 +51,13 @@ func TestCulprit(t *testing.T) {
 		}
 	}
 
-	bucket := must.Get(must.Get(jetstream.New(connect(t, c, 0, "", nats.Name("bucket")).Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
+	bucket := must.In(t).Get(must.In(t).Get(jetstream.New(connect(t, c, 0, "", nats.Name("bucket")).Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
 	stop = repeat(t, func(ctx context.Context) { _, _ = bucket.Get(ctx, "a") })
 	busiest("the KeyValue client", func(c *kvpb.ConnectionUsage) bool { return c.Name == "bucket" && c.Usage.Requests > 0 })
 	stop()
 
 	etcd := connectEtcd(t, c, "")
-	must.Get(etcd.Grant(ctx, 3600))
+	must.In(t).Get(etcd.Grant(ctx, 3600))
 	stop = repeat(t, func(ctx context.Context) { _, _ = etcd.Get(ctx, "a") })
 	id = busiest("the etcd client", func(c *kvpb.ConnectionUsage) bool {
 		return c.Kind == "etcd" && c.Usage.Requests > 0 && c.Usage.Leases == 1

@@ -41,14 +41,14 @@ func TestLimits(t *testing.T) {
 	key := must.TempFile(t, "key", api.SecretToken("gateway", "a-secret-of-this-test-alone")) // the harness's
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, GatewayFlags: []string{"--secret-file", key}, NatsKV: true, Doors: true, OwnUsers: true})
 	root := withUsers(c, "writer", "batcher", "lessee", "dialer", "watcher", "consumer", "worker", "etcd")
-	must.Get(must.Get(jetstream.New(root.Conn())).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b"}))
+	must.In(t).Get(must.In(t).Get(jetstream.New(root.Conn())).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b"}))
 
 	t.Run("writes through all APIs", func(t *testing.T) {
 		ctx, cl, etcd := t.Context(), connect(t, c, 0, "writer"), connectEtcd(t, c, "writer")
-		bucket := must.Get(must.Get(jetstream.New(cl.Conn())).KeyValue(ctx, "b"))
-		lease := must.Get(cl.GrantLease(ctx, time.Hour))
-		held := must.Get(cl.Conn().Request("kv.lock.native", fmt.Appendf(nil, `{"lease":"%016x"}`, lease.ID), time.Minute))
-		mutex := concurrency.NewMutex(must.Get(concurrency.NewSession(etcd)), "/etcd")
+		bucket := must.In(t).Get(must.In(t).Get(jetstream.New(cl.Conn())).KeyValue(ctx, "b"))
+		lease := must.In(t).Get(cl.GrantLease(ctx, time.Hour))
+		held := must.In(t).Get(cl.Conn().Request("kv.lock.native", fmt.Appendf(nil, `{"lease":"%016x"}`, lease.ID), time.Minute))
+		mutex := concurrency.NewMutex(must.In(t).Get(concurrency.NewSession(etcd)), "/etcd")
 		must.OK(t, mutex.Lock(ctx))
 		inDebt(t, root, cl, "writer")
 
@@ -65,7 +65,7 @@ func TestLimits(t *testing.T) {
 		}
 		link := &url.URL{Scheme: "nats-leaf", Host: c.Leafs[0], User: url.UserPassword("writer", "writer")}
 		hub := natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{{URLs: []*url.URL{link}}}}})
-		behind := must.Get(nats.Connect(hub.ClientURL()))
+		behind := must.In(t).Get(nats.Connect(hub.ClientURL()))
 		defer behind.Close()
 		c.Until("a refusal behind the hub", func(context.Context) bool {
 			m, err := behind.Request("kv.put.a", nil, time.Second)
@@ -76,12 +76,12 @@ func TestLimits(t *testing.T) {
 		must.OK(t, mutex.Unlock(ctx))
 		for _, subject := range []string{"kv.lease.keepalive", "kv.unlock.native", "kv.lease.revoke"} {
 			body := map[string]string{"kv.lease.keepalive": `{"ids":["%016x"]}`, "kv.unlock.native": `{"lease":"%016x"}`, "kv.lease.revoke": `{"id":"%016x"}`}[subject]
-			if m := must.Get(cl.Conn().Request(subject, fmt.Appendf(nil, body, lease.ID), time.Minute)); m.Header.Get(api.HeaderError) != "" {
+			if m := must.In(t).Get(cl.Conn().Request(subject, fmt.Appendf(nil, body, lease.ID), time.Minute)); m.Header.Get(api.HeaderError) != "" {
 				t.Errorf("%s while throttled: %s, after the lock %s", subject, m.Data, held.Data)
 			}
 		}
 		limit(t, root, "writer", nil)
-		must.Get(cl.Put(ctx, "/a", nil))
+		must.In(t).Get(cl.Put(ctx, "/a", nil))
 	})
 
 	t.Run("requests in a batch", func(t *testing.T) {
@@ -110,23 +110,23 @@ func TestLimits(t *testing.T) {
 
 	t.Run("leases", func(t *testing.T) {
 		cl := connect(t, c, 0, "lessee")
-		lease := must.Get(cl.GrantLease(t.Context(), time.Hour))
+		lease := must.In(t).Get(cl.GrantLease(t.Context(), time.Hour))
 		limit(t, root, "lessee", &client.Limits{Leases: 1})
 		for _, subject := range []string{"kv.lease.grant", "kv.lock.a"} {
-			if m := must.Get(cl.Conn().Request(subject, []byte(`{"ttl":"1h"}`), time.Minute)); m.Header.Get(api.HeaderError) != "overloaded" {
+			if m := must.In(t).Get(cl.Conn().Request(subject, []byte(`{"ttl":"1h"}`), time.Minute)); m.Header.Get(api.HeaderError) != "overloaded" {
 				t.Errorf("%s: %s", subject, m.Data)
 			}
 		}
 		listed(c, root, "the lease", func(_ int, c *kvpb.ConnectionUsage) bool { return c.User == "lessee" && c.Usage.Leases == 1 })
-		must.Get(cl.RevokeLease(t.Context(), lease.ID))
-		must.Get(cl.GrantLease(t.Context(), time.Hour))
+		must.In(t).Get(cl.RevokeLease(t.Context(), lease.ID))
+		must.In(t).Get(cl.GrantLease(t.Context(), time.Hour))
 	})
 
 	t.Run("connections", func(t *testing.T) {
 		dial := func() (*nats.Conn, error) {
 			return nats.Connect(c.URLs[0], nats.UserInfo("dialer", "dialer"), nats.NoReconnect(), nats.Timeout(time.Minute))
 		}
-		first, second := must.Get(dial()), must.Get(dial())
+		first, second := must.In(t).Get(dial()), must.In(t).Get(dial())
 		defer first.Close()
 		limit(t, root, "dialer", &client.Limits{Connections: 1})
 		c.Until("the newer connection to close", func(context.Context) bool { return second.IsClosed() })
@@ -141,7 +141,7 @@ func TestLimits(t *testing.T) {
 		ctx, cl := t.Context(), connect(t, c, 0, "watcher")
 		var watches []*client.Watcher
 		for i := range 4 {
-			watches = append(watches, must.Get(cl.Watch(ctx, client.Key(fmt.Sprint("/w/", i)))))
+			watches = append(watches, must.In(t).Get(cl.Watch(ctx, client.Key(fmt.Sprint("/w/", i)))))
 		}
 		limit(t, root, "watcher", &client.Limits{Watches: 2})
 		c.Until("the newest watches to end", func(context.Context) bool { return ended(watches[2:]) == 2 })
@@ -152,13 +152,13 @@ func TestLimits(t *testing.T) {
 			}
 			return errors.Is(err, client.ErrOverloaded)
 		})
-		must.Get(root.Put(ctx, "/w/1", nil))
-		must.Get(watches[1].Next(ctx))
+		must.In(t).Get(root.Put(ctx, "/w/1", nil))
+		must.In(t).Get(watches[1].Next(ctx))
 	})
 
 	t.Run("consumers", func(t *testing.T) {
-		bucket := must.Get(must.Get(jetstream.New(connect(t, c, 0, "consumer").Conn())).KeyValue(t.Context(), "b"))
-		must.Get(bucket.WatchAll(t.Context()))
+		bucket := must.In(t).Get(must.In(t).Get(jetstream.New(connect(t, c, 0, "consumer").Conn())).KeyValue(t.Context(), "b"))
+		must.In(t).Get(bucket.WatchAll(t.Context()))
 		limit(t, root, "consumer", &client.Limits{Watches: 1})
 		if _, err := bucket.WatchAll(t.Context()); err == nil || !strings.Contains(err.Error(), "maximum consumers limit reached") {
 			t.Errorf("a second watch: %v", err)
@@ -169,16 +169,16 @@ func TestLimits(t *testing.T) {
 	t.Run("abandoned durable consumers, and the user's own view", func(t *testing.T) {
 		cl := connect(t, c, 0, "worker")
 		limit(t, root, "worker", &client.Limits{Watches: 1, Leases: 5})
-		js := must.Get(jetstream.New(cl.Conn()))
-		must.Get(js.CreateConsumer(t.Context(), "KV_b", jetstream.ConsumerConfig{Durable: "jobs"}))
-		must.Get(cl.GrantLease(t.Context(), time.Hour))
+		js := must.In(t).Get(jetstream.New(cl.Conn()))
+		must.In(t).Get(js.CreateConsumer(t.Context(), "KV_b", jetstream.ConsumerConfig{Durable: "jobs"}))
+		must.In(t).Get(cl.GrantLease(t.Context(), time.Hour))
 		status := strings.Join(strings.Fields(harness.Run(t, "kvorum", "--server", c.URLs[0], "--user", "worker:worker", "auth", "status")), " ")
 		if !strings.HasSuffix(status, "watches on this node 1 1 leases 5 1") {
 			t.Errorf("auth status: %s", status)
 		}
 		row := listed(c, root, "the consumer", func(_ int, c *kvpb.ConnectionUsage) bool { return c.User == "worker" && c.Name == "b/jobs" })
 		must.OK(t, root.Disconnect(t.Context(), row.Id))
-		must.Get(must.Get(js.KeyValue(t.Context(), "b")).WatchAll(t.Context()))
+		must.In(t).Get(must.In(t).Get(js.KeyValue(t.Context(), "b")).WatchAll(t.Context()))
 	})
 
 	t.Run("the gateway's watches and connections", func(t *testing.T) {
@@ -193,11 +193,11 @@ func TestLimits(t *testing.T) {
 		if third := <-watch(); !strings.Contains(fmt.Sprint(third.Err()), "limited to 1 watches") {
 			t.Errorf("a third watch: %v", third.Err())
 		}
-		must.Get(root.Put(ctx, "/e", nil))
+		must.In(t).Get(root.Put(ctx, "/e", nil))
 		if r := <-first; len(r.Events) != 1 {
 			t.Errorf("the first watch: %v", r.Err())
 		}
-		other := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd, Username: "etcd", Password: "etcd", Logger: zap.NewNop()}))
+		other := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd, Username: "etcd", Password: "etcd", Logger: zap.NewNop()}))
 		defer other.Close()
 		c.Until("a refusal", func(ctx context.Context) bool {
 			_, err := other.Get(ctx, "/e")
@@ -220,7 +220,7 @@ func TestLimitsInBackups(t *testing.T) {
 	kvorum("user", "limit", "before", "--write-rate", "1MiB", "--leases", "0")
 	dir := filepath.Join(t.TempDir(), "backup")
 	backedUp := func(key string) {
-		revision := must.Get(c.Client().Put(t.Context(), key, nil)).Revision
+		revision := must.In(t).Get(c.Client().Put(t.Context(), key, nil)).Revision
 		c.Until("the backup", func(context.Context) bool {
 			pages, err := backup.Open(dir, backup.Until{Revision: revision})
 			if err != nil {

@@ -51,7 +51,7 @@ func newLab(t *testing.T, names ...string) *lab {
 	}
 	t.Parallel()
 	l := &lab{t: t, homes: t.TempDir(), machines: map[string]*machine{}}
-	l.programs = must.Get(filepath.Glob(filepath.Join(harness.Bin(), "kvorum*")))
+	l.programs = must.In(t).Get(filepath.Glob(filepath.Join(harness.Bin(), "kvorum*")))
 	l.network, _ = l.hold("--net", "sh", "-ec", "ip link add lan type bridge; ip link set lan up; echo ready; cat")
 	for _, name := range names {
 		l.boot(name)
@@ -77,7 +77,7 @@ func (l *lab) hold(args ...string) (pid string, release func()) {
 	cmd.Env = environment
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
-	input, output := must.Get(cmd.StdinPipe()), must.Get(cmd.StdoutPipe())
+	input, output := must.In(l.t).Get(cmd.StdinPipe()), must.In(l.t).Get(cmd.StdoutPipe())
 	must.OK(l.t, cmd.Start())
 	release = func() {
 		input.Close()

@@ -121,7 +121,7 @@ func TestRestoreDrill(t *testing.T) {
 // The machines are new, so they have no data directory yet.
 func TestRestoreFromObjectStorage(t *testing.T) {
 	l := installSecure(t)
-	key, credentials := must.Get(age.GenerateX25519Identity()), l.serveS3()
+	key, credentials := must.In(t).Get(age.GenerateX25519Identity()), l.serveS3()
 	l.do(credentials+"kvorum snapshot save s3://backups/kvorum --encrypt-to "+key.Recipient().String(), "admin")
 	l.do("rm -r certs", "admin")
 	for _, name := range nodes {
@@ -147,7 +147,7 @@ func (l *lab) serveS3() (exports string) {
 		}
 		exports += fmt.Sprintf("export %s='%s'\n", name, value)
 	}
-	proxy := &http.Server{Handler: httputil.NewSingleHostReverseProxy(must.Get(url.Parse(endpoint)))}
+	proxy := &http.Server{Handler: httputil.NewSingleHostReverseProxy(must.In(l.t).Get(url.Parse(endpoint)))}
 	go proxy.Serve(l.listen("admin", ":9000"))
 	l.t.Cleanup(func() { proxy.Close() })
 	return exports
@@ -162,10 +162,10 @@ func (l *lab) listen(name, address string) net.Listener {
 // inNetwork opens a socket on a machine.
 func inNetwork[T any](l *lab, name string, open func() (T, error)) T {
 	l.t.Helper()
-	namespace := must.Get(os.Open("/proc/" + l.machines[name].pid + "/ns/net"))
+	namespace := must.In(l.t).Get(os.Open("/proc/" + l.machines[name].pid + "/ns/net"))
 	defer namespace.Close()
 	runtime.LockOSThread() // if the test fails before the unlock, the thread ends with it
-	own := must.Get(os.Open("/proc/thread-self/ns/net"))
+	own := must.In(l.t).Get(os.Open("/proc/thread-self/ns/net"))
 	defer own.Close()
 	must.OK(l.t, unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET))
 	socket, err := open()

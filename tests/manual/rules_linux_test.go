@@ -36,7 +36,7 @@ func installWithRules(t *testing.T, joiner string) (*lab, *issuertest.Issuer) {
 		printf 'issuers-file = /etc/kvorum/issuers.yaml\nnats-kv = true\n' >>/etc/kvorum/node.conf`, nodes...)
 	install.followRest()
 	l.do("for user in thief ci:job; do kvorum user add $user --no-password; kvorum user grant $user root; done; echo "+issuer.Token("job", nil)+" >token", "admin")
-	must.Get(l.keyValue("node-1").CreateKeyValue(waittest.Context(t), jetstream.KeyValueConfig{Bucket: "shop"}))
+	must.In(t).Get(l.keyValue("node-1").CreateKeyValue(waittest.Context(t), jetstream.KeyValueConfig{Bucket: "shop"}))
 	return l, issuer
 }
 
@@ -48,18 +48,18 @@ func (l *lab) wantRules(name string) {
 		if as thief --timeout 1s; then false; fi`, "admin")
 	l.do("until grep 'thief.* is revoked' /var/log/kvorum-node.log; do sleep 0.2; done", name)
 	ctx := waittest.Context(l.t)
-	must.Get(must.Get(l.keyValue(name).KeyValue(ctx, "shop")).PutString(ctx, "node", name))
+	must.In(l.t).Get(must.In(l.t).Get(l.keyValue(name).KeyValue(ctx, "shop")).PutString(ctx, "node", name))
 }
 
 // keyValue connects from admin to a node's KeyValue API, as root.
 func (l *lab) keyValue(name string) jetstream.JetStream {
 	l.t.Helper()
 	pair, _ := l.shell("admin", "").run("the test's script", "cat certs/root.crt certs/root.key")
-	secure := &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{must.Get(tls.X509KeyPair([]byte(pair), []byte(pair)))}}
+	secure := &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{must.In(l.t).Get(tls.X509KeyPair([]byte(pair), []byte(pair)))}}
 	nc, err := nats.Connect(addresses[name], nats.Secure(secure), nats.SetCustomDialer(adminDialer{l}), nats.NoReconnect(), nats.Timeout(waittest.Timeout))
 	must.OK(l.t, err)
 	l.t.Cleanup(nc.Close)
-	return must.Get(jetstream.New(nc))
+	return must.In(l.t).Get(jetstream.New(nc))
 }
 
 type adminDialer struct{ *lab }

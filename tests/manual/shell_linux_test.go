@@ -77,7 +77,7 @@ func openShell(t *testing.T, name string, m *machine) *shell {
 		"env", "--default-signal=INT", "bash", "-c", interpreter)
 	cmd.Env, cmd.Stdout, cmd.Stderr = environment, terminal, terminal
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	s := &shell{t: t, name: name, machine: m, input: must.Get(cmd.StdinPipe())}
+	s := &shell{t: t, name: name, machine: m, input: must.In(t).Get(cmd.StdinPipe())}
 	must.OK(t, cmd.Start())
 	s.group = cmd.Process.Pid
 	// Both end when the machine is powered off.
@@ -98,7 +98,7 @@ func openTerminal(t *testing.T) (reader, terminal *os.File) {
 	must.OK(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
 	must.OK(t, unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: columns}))
 	must.OK(t, unix.IoctlSetTermios(fd, unix.TCSETS, &unix.Termios{}))
-	number := must.Get(unix.IoctlGetInt(fd, unix.TIOCGPTN))
+	number := must.In(t).Get(unix.IoctlGetInt(fd, unix.TIOCGPTN))
 	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	must.OK(t, err)
 	return reader, terminal

@@ -126,7 +126,7 @@ func enableSecure(l *lab) { l.open(secureCluster).follow("5. Connect", "6. Enabl
 // checkCertificateAdmits gives the client a certificate. The WebSocket port asks for one only with --client-cert-auth.
 func checkCertificateAdmits(l *lab, client stranger.Client) {
 	root := filepath.Join(l.homes, "admin/certs/root")
-	client.TLS = &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{must.Get(tls.LoadX509KeyPair(root+".crt", root+".key"))}}
+	client.TLS = &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{must.In(l.t).Get(tls.LoadX509KeyPair(root+".crt", root+".key"))}}
 	client.Admitted(l.t, slices.DeleteFunc(slices.Clone(clientPorts), func(p stranger.Port) bool { return p.Protocol == stranger.WebSocket })...)
 }
 

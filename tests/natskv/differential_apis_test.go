@@ -62,7 +62,7 @@ func kvEntryOf[Op fmt.Stringer, E anyEntry[Op]](e E, err error) (*kvEntry, error
 
 func kvEntriesOf[Op fmt.Stringer, E anyEntry[Op]](list []E, err error) (entries []*kvEntry, _ error) {
 	for _, e := range list {
-		entries = append(entries, must.Get(kvEntryOf(e, nil)))
+		entries = append(entries, must.OrPanic(kvEntryOf(e, nil)))
 	}
 	return entries, err
 }

@@ -15,7 +15,7 @@ func (d *differential) backlog() {
 	consumers := map[*side]jetstream.Consumer{}
 	d.fill("first")
 	d.both("catch up", func(s *side) string {
-		consumers[s] = must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{Durable: "worker"})))
+		consumers[s] = must.In(d.t).Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{Durable: "worker"})))
 		m := s.pull(consumers[s])
 		must.OK(d.t, m.DoubleAck(s.ctx))
 		return s.delivered(m)
@@ -25,18 +25,18 @@ func (d *differential) backlog() {
 		got := s.wrote("secret", 0, s.kv.Purge(s.ctx, "secret"))
 		return got + s.failure(s.stream.Purge(s.ctx, jetstream.WithPurgeSubject("$KV."+s.name+".trimmed"), jetstream.WithPurgeKeep(1)))
 	})
-	d.both("count the backlog", func(s *side) string { return fmt.Sprint(must.Get(consumers[s].Info(s.ctx)).NumPending) })
+	d.both("count the backlog", func(s *side) string { return fmt.Sprint(must.In(d.t).Get(consumers[s].Info(s.ctx)).NumPending) })
 	d.both("pull with no_wait and expires", func(s *side) (got string) {
 		nc := s.js.Conn()
-		replies := must.Get(nc.SubscribeSync(nc.NewInbox()))
+		replies := must.In(d.t).Get(nc.SubscribeSync(nc.NewInbox()))
 		pull := fmt.Appendf(nil, `{"batch":100,"no_wait":true,"expires":%d}`, time.Hour)
 		must.OK(d.t, nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_"+s.name+".worker", replies.Subject, pull))
 		for {
-			m := must.Get(replies.NextMsg(patience))
+			m := must.In(d.t).Get(replies.NextMsg(patience))
 			if status := m.Header.Get("Status"); status != "" {
 				return got + "\n" + status
 			}
-			meta := must.Get(m.Metadata())
+			meta := must.In(d.t).Get(m.Metadata())
 			got += fmt.Sprintf("\n%s %s=%q, %d pending", s.number(meta.Sequence.Stream), m.Subject, m.Data, meta.NumPending)
 		}
 	})
@@ -48,7 +48,7 @@ func (d *differential) overwrittenUnacknowledged() {
 	consumers := map[*side]jetstream.Consumer{}
 	d.fill("a", "b")
 	d.both("hold both", func(s *side) string {
-		consumers[s] = must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{MaxAckPending: 2})))
+		consumers[s] = must.In(d.t).Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{MaxAckPending: 2})))
 		return s.delivered(s.pull(consumers[s])) + s.delivered(s.pull(consumers[s]))
 	})
 	for _, key := range []string{"b", "a", "a"} {
@@ -68,7 +68,7 @@ func (d *differential) purgedBacklog() {
 			{AckPolicy: jetstream.AckNonePolicy},
 			{DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy, FilterSubject: "$KV." + s.name + ".>"},
 		} {
-			c := must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(config)))
+			c := must.In(d.t).Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(config)))
 			consumers[s] = append(consumers[s], c)
 			got += s.delivered(s.pull(c))
 		}
@@ -96,7 +96,7 @@ func (d *differential) removedWithoutWaiting() {
 	d.fill("a")
 	consumers := map[*side]jetstream.Consumer{}
 	d.both("hold the entry", func(s *side) string {
-		consumers[s] = must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{MaxAckPending: 1})))
+		consumers[s] = must.In(d.t).Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{MaxAckPending: 1})))
 		return s.delivered(s.pull(consumers[s]))
 	})
 	for range 3 {
@@ -115,14 +115,14 @@ func (d *differential) removedWithoutWaiting() {
 func (s *side) pullWithoutWaiting(c jetstream.Consumer) string {
 	subject := "$JS.API.CONSUMER.MSG.NEXT.KV_" + s.name + "." + c.CachedInfo().Name
 	nc := s.js.Conn()
-	replies := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	replies := must.In(s.t).Get(nc.SubscribeSync(nc.NewInbox()))
 	defer func() { _ = replies.Unsubscribe() }() // fails only if the connection is closed
 	if err := nc.PublishRequest(subject, replies.Subject, []byte(`{"batch":1,"no_wait":true}`)); err != nil {
 		return err.Error()
 	}
-	m := must.Get(replies.NextMsg(patience))
+	m := must.In(s.t).Get(replies.NextMsg(patience))
 	if m.Header.Get("Status") != "" {
 		return ""
 	}
-	return fmt.Sprintf("\n%s %s=%q", s.number(must.Get(m.Metadata()).Sequence.Stream), m.Subject, m.Data)
+	return fmt.Sprintf("\n%s %s=%q", s.number(must.In(s.t).Get(m.Metadata()).Sequence.Stream), m.Subject, m.Data)
 }

@@ -25,7 +25,7 @@ func (s *side) together(do func(client int, js jetstream.JetStream) string) stri
 	var clients sync.WaitGroup
 	for i := range results {
 		nc := connect(s.t, s.js.Conn().ConnectedUrl())
-		js := must.Get(jetstream.New(nc, jetstream.WithDefaultTimeout(patience)))
+		js := must.In(s.t).Get(jetstream.New(nc, jetstream.WithDefaultTimeout(patience)))
 		clients.Go(func() {
 			defer nc.Close()
 			<-begin
@@ -64,28 +64,28 @@ func (d *differential) concurrently() {
 		})
 	}
 	each("create one key", func(s *side, _ int, js jetstream.JetStream) error {
-		return must.Err(must.Get(js.KeyValue(s.ctx, config.Bucket)).Create(s.ctx, "counter", []byte("0")))
+		return must.Err(must.In(d.t).Get(js.KeyValue(s.ctx, config.Bucket)).Create(s.ctx, "counter", []byte("0")))
 	})
 	each("count", func(s *side, _ int, js jetstream.JetStream) error {
-		return increment(s.ctx, must.Get(js.KeyValue(s.ctx, config.Bucket)), 10)
+		return increment(s.ctx, must.In(d.t).Get(js.KeyValue(s.ctx, config.Bucket)), 10)
 	})
 	each("pipeline writes", func(s *side, client int, js jetstream.JetStream) error {
 		send := pipeline.KeyValue(js.Conn(), fmt.Sprintf("$KV.%s.client%d.", config.Bucket, client))
 		return (&pipeline.Client{Send: send, Ordered: true, Rand: rand.New(rand.NewPCG(1, uint64(client)))}).Burst(s.ctx, 50)
 	})
 	contents := func(s *side) string {
-		kv := must.Get(s.js.KeyValue(s.ctx, config.Bucket))
+		kv := must.In(d.t).Get(s.js.KeyValue(s.ctx, config.Bucket))
 		keys, _ := kv.Keys(s.ctx) // fails if there are none
 		got := ""
 		for _, key := range keys {
-			value := must.Get(kv.Get(s.ctx, key)).Value()
+			value := must.In(d.t).Get(kv.Get(s.ctx, key)).Value()
 			got += fmt.Sprintf("%s=%.2q (%d bytes) ", key, value, len(value))
 		}
 		return got
 	}
 	d.both("read all", contents)
 	each("purge", func(s *side, _ int, js jetstream.JetStream) error {
-		return must.Get(js.Stream(s.ctx, stream)).Purge(s.ctx)
+		return must.In(d.t).Get(js.Stream(s.ctx, stream)).Purge(s.ctx)
 	})
 	d.both("read all again", contents)
 }
@@ -97,8 +97,11 @@ func increment(ctx context.Context, kv jetstream.KeyValue, times int) error {
 		if err != nil {
 			return err
 		}
-		next := strconv.Itoa(must.Get(strconv.Atoi(string(e.Value()))) + 1)
-		_, err = kv.Update(ctx, "counter", []byte(next), e.Revision())
+		count, err := strconv.Atoi(string(e.Value()))
+		if err != nil {
+			return err
+		}
+		_, err = kv.Update(ctx, "counter", []byte(strconv.Itoa(count+1)), e.Revision())
 		if err == nil {
 			times--
 		} else if !errors.Is(err, jetstream.ErrKeyExists) {

@@ -25,11 +25,11 @@ func pullOne(c jetstream.Consumer) (jetstream.Msg, error) {
 }
 
 func (s *side) pull(c jetstream.Consumer) jetstream.Msg {
-	return must.Get(pullOne(c))
+	return must.In(s.t).Get(pullOne(c))
 }
 
 func (s *side) delivered(m jetstream.Msg) string {
-	meta := must.Get(m.Metadata())
+	meta := must.In(s.t).Get(m.Metadata())
 	return fmt.Sprintf("\n%s %s=%q, message %d, delivery %d", s.number(meta.Sequence.Stream), m.Subject(), m.Data(), meta.Sequence.Consumer, meta.NumDelivered)
 }
 
@@ -42,7 +42,7 @@ func (s *side) drain(c jetstream.Consumer) (got string) {
 }
 
 func (s *side) acknowledged(c jetstream.Consumer) string {
-	info := must.Get(c.Info(s.ctx))
+	info := must.In(s.t).Get(c.Info(s.ctx))
 	return fmt.Sprintf("\n%d sent, %d unacknowledged", info.Delivered.Consumer, info.NumAckPending)
 }
 
@@ -50,7 +50,7 @@ func (s *side) acknowledged(c jetstream.Consumer) string {
 func (d *differential) resume() {
 	filter, from := d.filter(), d.IntN(len(d.written))
 	d.both(fmt.Sprintf("resume %s after #%d", filter, from), func(s *side) (got string) {
-		c := must.Get(s.stream.OrderedConsumer(s.ctx, jetstream.OrderedConsumerConfig{
+		c := must.In(d.t).Get(s.stream.OrderedConsumer(s.ctx, jetstream.OrderedConsumerConfig{
 			FilterSubjects: []string{"$KV." + s.name + "." + filter}, DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: s.revision(from) + 1,
 		}))
 		for range min(c.CachedInfo().NumPending, 4) {
@@ -73,14 +73,14 @@ func (d *differential) acknowledgements() {
 	d.createBucket(jetstream.KeyValueConfig{Bucket: d.bucket.Bucket})
 	d.fill("a", "b", "c", "d")
 	create := func(s *side, c jetstream.ConsumerConfig) jetstream.Consumer {
-		return must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(c)))
+		return must.In(d.t).Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(c)))
 	}
 	for _, policy := range []jetstream.AckPolicy{jetstream.AckExplicitPolicy, jetstream.AckAllPolicy} {
 		d.both(fmt.Sprint("acknowledge the second of three with ", policy), func(s *side) string {
 			c := create(s, jetstream.ConsumerConfig{AckPolicy: policy})
 			_, second, _ := s.pull(c), s.pull(c), s.pull(c)
 			must.OK(d.t, second.DoubleAck(s.ctx))
-			return s.acknowledged(c) + fmt.Sprint(", floor ", must.Get(c.Info(s.ctx)).AckFloor.Consumer)
+			return s.acknowledged(c) + fmt.Sprint(", floor ", must.In(d.t).Get(c.Info(s.ctx)).AckFloor.Consumer)
 		})
 	}
 	// With room for one unacknowledged entry, the order of deliveries does not depend on timing.
@@ -89,7 +89,7 @@ func (d *differential) acknowledgements() {
 		for _, answer := range []string{"-NAK", `-NAK {"delay":1000000}`, "+TERM", "+ACK", "-NAK", ""} {
 			m := s.pull(c)
 			got += s.delivered(m)
-			must.Get(s.js.Conn().Request(m.Reply(), []byte(answer), patience))
+			must.In(d.t).Get(s.js.Conn().Request(m.Reply(), []byte(answer), patience))
 		}
 		return got + s.acknowledged(c)
 	})
@@ -125,14 +125,14 @@ func (d *differential) durable() {
 		d.both("continue on another connection", func(s *side) string {
 			nc := connect(d.t, s.js.Conn().ConnectedUrl())
 			defer nc.Close()
-			m := s.pull(must.Get(must.Get(jetstream.New(nc)).CreateOrUpdateConsumer(s.ctx, "KV_"+s.name, config)))
+			m := s.pull(must.In(d.t).Get(must.In(d.t).Get(jetstream.New(nc)).CreateOrUpdateConsumer(s.ctx, "KV_"+s.name, config)))
 			must.OK(d.t, m.DoubleAck(s.ctx))
 			return s.delivered(m)
 		})
 	}
 	d.fill("c")
 	d.both("open, list and delete", func(s *side) string {
-		got := s.delivered(s.pull(must.Get(s.stream.Consumer(s.ctx, "d"))))
+		got := s.delivered(s.pull(must.In(d.t).Get(s.stream.Consumer(s.ctx, "d"))))
 		var names []string
 		for name := range s.stream.ConsumerNames(s.ctx).Name() {
 			names = append(names, name)

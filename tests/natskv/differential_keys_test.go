@@ -16,7 +16,7 @@ import (
 
 // counts describes the bucket's state, with the subjects that match a filter.
 func (s *side) counts(filter string) string {
-	state := must.Get(s.stream.Info(s.ctx, jetstream.WithSubjectFilter("$KV."+s.name+"."+filter))).State
+	state := must.In(s.t).Get(s.stream.Info(s.ctx, jetstream.WithSubjectFilter("$KV."+s.name+"."+filter))).State
 	got := fmt.Sprintf("%d entries of %d keys, %q", state.Msgs, state.NumSubjects, fmt.Sprint(state.Subjects))
 	if state.Msgs > 0 {
 		got += ", from " + s.number(state.FirstSeq)
@@ -35,8 +35,8 @@ func (d *differential) count() {
 		stored, _ := keymap.Key(d.bucket.Bucket, e.key)
 		want += uint64(len(stored) + len(e.value))
 	}
-	if s := d.sides[1]; must.Get(s.kv.Status(s.ctx)).Bytes() != want {
-		d.t.Fatalf("the bucket has %d bytes, want %d after\n%s", must.Get(s.kv.Status(s.ctx)).Bytes(), want, strings.Join(d.log, "\n"))
+	if s := d.sides[1]; must.In(d.t).Get(s.kv.Status(s.ctx)).Bytes() != want {
+		d.t.Fatalf("the bucket has %d bytes, want %d after\n%s", must.In(d.t).Get(s.kv.Status(s.ctx)).Bytes(), want, strings.Join(d.log, "\n"))
 	}
 }
 
@@ -46,10 +46,10 @@ func (d *differential) subjectPages() {
 	d.both("count long subjects", func(s *side) string {
 		s.stopWatches()
 		for i := range 300 { // each & takes six bytes in JSON
-			must.Get(s.js.PublishAsync(fmt.Sprint("$KV.", s.name, ".", strings.Repeat("&", 2500), i), nil))
+			must.In(d.t).Get(s.js.PublishAsync(fmt.Sprint("$KV.", s.name, ".", strings.Repeat("&", 2500), i), nil))
 		}
 		<-s.js.PublishAsyncComplete()
-		return fmt.Sprint(len(must.Get(s.stream.Info(s.ctx, jetstream.WithSubjectFilter(">"))).State.Subjects))
+		return fmt.Sprint(len(must.In(d.t).Get(s.stream.Info(s.ctx, jetstream.WithSubjectFilter(">"))).State.Subjects))
 	})
 }
 
@@ -75,7 +75,7 @@ func (d *differential) alphabet() {
 	for _, filter := range []string{"user:1", "user:1.*", "*.a@b/c", "a*", "日本.>"} {
 		d.both("filter, count and purge "+filter, func(s *side) string {
 			subject := "$KV." + s.name + "." + filter
-			got := s.drain(must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{FilterSubject: subject})))) + s.counts(filter)
+			got := s.drain(must.In(d.t).Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{FilterSubject: subject})))) + s.counts(filter)
 			must.OK(d.t, s.stream.Purge(s.ctx, jetstream.WithPurgeSubject(subject)))
 			return got + s.counts(filter)
 		})
@@ -120,7 +120,7 @@ func (d *differential) bucketTTL() {
 	d.both("put and wait", func(s *side) string {
 		s.stopWatches() // only those on Kvorum would get markers
 		for _, key := range []string{"a", "a", "b"} {
-			must.Get(s.apis[0].put(key, []byte("v")))
+			must.In(d.t).Get(s.apis[0].put(key, []byte("v")))
 		}
 		got := s.awaitExpiry()
 		_, err := s.apis[0].update("a", nil, 0)
@@ -135,7 +135,7 @@ func (d *differential) changedTTL() {
 	d.fill("a", "b")
 	for _, config.TTL = range []time.Duration{time.Hour, 0, 200 * time.Millisecond} {
 		d.both(fmt.Sprint("change the TTL to ", config.TTL), func(s *side) string {
-			got := fmt.Sprint(must.Get(must.Get(s.js.UpdateKeyValue(s.ctx, config)).Status(s.ctx)).TTL())
+			got := fmt.Sprint(must.In(d.t).Get(must.In(d.t).Get(s.js.UpdateKeyValue(s.ctx, config)).Status(s.ctx)).TTL())
 			if config.TTL > 0 && config.TTL < time.Hour {
 				return got + s.awaitExpiry()
 			}
@@ -149,22 +149,22 @@ func (d *differential) expiredTogether() {
 	d.createBucket(jetstream.KeyValueConfig{Bucket: d.bucket.Bucket, LimitMarkerTTL: time.Hour})
 	d.both("expire, and read one by one", func(s *side) string {
 		for i := range 20 {
-			must.Get(s.js.PublishAsync(fmt.Sprintf("$KV.%s.k%d", s.name, i), []byte("v"), jetstream.WithMsgTTL(time.Second)))
+			must.In(d.t).Get(s.js.PublishAsync(fmt.Sprintf("$KV.%s.k%d", s.name, i), []byte("v"), jetstream.WithMsgTTL(time.Second)))
 		}
 		<-s.js.PublishAsyncComplete()
 		for markers := 0; markers < 20; {
-			if must.Get(s.observer.next()).operation != jetstream.KeyValuePut.String() {
+			if must.In(d.t).Get(s.observer.next()).operation != jetstream.KeyValuePut.String() {
 				markers++
 			}
 		}
-		must.Get(s.kv.Put(s.ctx, "last", nil))
-		c := must.Get(s.stream.OrderedConsumer(s.ctx, jetstream.OrderedConsumerConfig{}))
+		must.In(d.t).Get(s.kv.Put(s.ctx, "last", nil))
+		c := must.In(d.t).Get(s.stream.OrderedConsumer(s.ctx, jetstream.OrderedConsumerConfig{}))
 		var subjects []string
 		for len(subjects) < 50 && !slices.Contains(subjects, "$KV."+s.name+".last") {
 			subjects = append(subjects, s.pull(c).Subject())
 		}
 		slices.Sort(subjects)
-		return fmt.Sprint(slices.Compact(subjects), must.Get(s.apis[0].status()))
+		return fmt.Sprint(slices.Compact(subjects), must.In(d.t).Get(s.apis[0].status()))
 	})
 }
 
@@ -183,21 +183,21 @@ func (d *differential) otherClients() {
 		s.open()
 		got := fmt.Sprint(s.stream.CachedInfo().Config.Subjects)
 		read := func(sub *nats.Subscription) *nats.Msg {
-			m := must.Get(sub.NextMsgWithContext(s.ctx))
+			m := must.In(d.t).Get(sub.NextMsgWithContext(s.ctx))
 			if m.Header.Get("Status") == "" {
 				got += fmt.Sprintf(" %s=%s", m.Subject, m.Data)
 			}
 			return m
 		}
-		watcher := must.Get(nc.SubscribeSync(nc.NewInbox()))
+		watcher := must.In(d.t).Get(nc.SubscribeSync(nc.NewInbox()))
 		request("CONSUMER.DURABLE.CREATE.KV_clients.w", `{"stream_name":"KV_clients","config":{"durable_name":"w","ack_policy":"none","backoff":null,`+ordered(watcher.Subject)+`}}`)
 		for _, key := range []string{"a", "b", "c"} {
-			must.Get(s.kv.PutString(s.ctx, key, key))
+			must.In(d.t).Get(s.kv.PutString(s.ctx, key, key))
 			read(watcher)
 		}
 		for _, policy := range []string{"all", "explicit"} {
 			name := request("CONSUMER.CREATE.KV_clients", `{"stream_name":"KV_clients","config":{"inactive_threshold":600000000000,"ack_wait":600000000000,"ack_policy":"`+policy+`"}}`).Name
-			pages := must.Get(nc.SubscribeSync(nc.NewInbox()))
+			pages := must.In(d.t).Get(nc.SubscribeSync(nc.NewInbox()))
 			for range 2 {
 				must.OK(d.t, nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_clients."+name, pages.Subject, []byte(`{"batch":2,"no_wait":true}`)))
 				read(pages)
@@ -214,17 +214,17 @@ func (d *differential) otherClients() {
 // wildcardPurge sends what purge("jobs.*") sends in nats-py, which does not check the key.
 func (d *differential) wildcardPurge() {
 	d.both("purge with wildcards", func(s *side) string {
-		kv := must.Get(s.js.CreateKeyValue(s.ctx, jetstream.KeyValueConfig{Bucket: "rollup", History: 5}))
+		kv := must.In(d.t).Get(s.js.CreateKeyValue(s.ctx, jetstream.KeyValueConfig{Bucket: "rollup", History: 5}))
 		for _, key := range []string{"jobs", "jobs.a", "jobs.a", "jobs.b", "jobs.b.log", "other.a"} {
-			must.Get(kv.PutString(s.ctx, key, "v"))
+			must.In(d.t).Get(kv.PutString(s.ctx, key, "v"))
 		}
 		must.OK(d.t, kv.Delete(s.ctx, "jobs.b"))
 		// The condition does not hold for the matching keys, so this purge must remove nothing.
 		_, refusal := ask(d.t, s.js.Conn(), message("$KV.rollup.jobs.*", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub", "Nats-Expected-Last-Subject-Sequence", "0"))
-		got := []string{fmt.Sprint(refusal != "", must.Get(kv.Keys(s.ctx)))}
+		got := []string{fmt.Sprint(refusal != "", must.In(d.t).Get(kv.Keys(s.ctx)))}
 		for _, pattern := range []string{"jobs.*", "jobs.>"} {
 			_, failure := ask(d.t, s.js.Conn(), message("$KV.rollup."+pattern, "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
-			got = append(got, fmt.Sprint(failure, must.Get(kv.Keys(s.ctx)), must.Get(kv.Status(s.ctx)).Values()))
+			got = append(got, fmt.Sprint(failure, must.In(d.t).Get(kv.Keys(s.ctx)), must.In(d.t).Get(kv.Status(s.ctx)).Values()))
 		}
 		return fmt.Sprint(got)
 	})

@@ -50,18 +50,20 @@ func newSide(t *testing.T, url, bucket string) *side {
 	nc := connect(t, url)
 	return &side{
 		t: t, ctx: waittest.Context(t), name: bucket,
-		js: must.Get(jetstream.New(nc, jetstream.WithDefaultTimeout(patience))), legacy: must.Get(nc.JetStream(nats.MaxWait(patience))),
+		js: must.In(t).Get(jetstream.New(nc, jetstream.WithDefaultTimeout(patience))), legacy: must.In(t).Get(nc.JetStream(nats.MaxWait(patience))),
 	}
 }
 
 // open binds both APIs to the bucket, which is empty.
 func (s *side) open() {
-	s.kv, s.stream = must.Get(s.js.KeyValue(s.ctx, s.name)), must.Get(s.js.Stream(s.ctx, "KV_"+s.name))
-	s.apis, s.revisions = [2]keyValueAPI{currentAPI{s.ctx, s.kv}, legacyAPI{s.ctx, must.Get(s.legacy.KeyValue(s.name))}}, []uint64{0}
+	s.kv, s.stream = must.In(s.t).Get(s.js.KeyValue(s.ctx, s.name)), must.In(s.t).Get(s.js.Stream(s.ctx, "KV_"+s.name))
+	s.apis, s.revisions = [2]keyValueAPI{currentAPI{s.ctx, s.kv}, legacyAPI{s.ctx, must.In(s.t).Get(s.legacy.KeyValue(s.name))}}, []uint64{0}
 	s.observe()
 }
 
-func (s *side) observe() { s.observer = must.Get(s.apis[0].watch(watchOptions{updatesOnly: true})) }
+func (s *side) observe() {
+	s.observer = must.In(s.t).Get(s.apis[0].watch(watchOptions{updatesOnly: true}))
+}
 
 func (s *side) stopWatches() {
 	for _, w := range append(s.watches, openWatch{kvWatcher: s.observer}) {
@@ -93,7 +95,7 @@ func (s *side) failure(err error) string {
 		return "ok"
 	}
 	if m := lastSequence.FindStringSubmatch(err.Error()); m != nil {
-		return strings.Replace(err.Error(), m[0], "the last is "+s.number(must.Get(strconv.ParseUint(m[1], 10, 64))), 1)
+		return strings.Replace(err.Error(), m[0], "the last is "+s.number(must.In(s.t).Get(strconv.ParseUint(m[1], 10, 64))), 1)
 	}
 	if code := errorCode(err); code != 0 {
 		return fmt.Sprint("error ", code)
@@ -115,7 +117,7 @@ func (s *side) wrote(key string, revision uint64, err error) string {
 	if err != nil {
 		return s.failure(err)
 	}
-	e := must.Get(s.observer.next())
+	e := must.In(s.t).Get(s.observer.next())
 	if e.revision <= s.revisions[len(s.revisions)-1] || revision != 0 && revision != e.revision {
 		s.t.Fatalf("the write of %s returned revision %d after %v, and the watch got %+v", key, revision, s.revisions, e)
 	}

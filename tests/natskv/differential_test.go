@@ -127,7 +127,7 @@ func (d *differential) createBucket(config jetstream.KeyValueConfig) {
 	d.both("create the bucket", func(s *side) string {
 		bucketOf(d.t, s.js.Conn(), config)
 		s.open()
-		return must.Get(s.apis[0].status())
+		return must.In(d.t).Get(s.apis[0].status())
 	})
 }
 
@@ -185,7 +185,7 @@ func (d *differential) write() {
 // compact compacts Kvorum's history, which no KeyValue client may notice.
 func (d *differential) compact() {
 	s := d.sides[1]
-	reply := must.Get(s.js.Conn().Request(api.SubjectCompact, fmt.Appendf(nil, `{"revision":%d}`, max(1, slices.Max(s.revisions))), patience))
+	reply := must.In(d.t).Get(s.js.Conn().Request(api.SubjectCompact, fmt.Appendf(nil, `{"revision":%d}`, max(1, slices.Max(s.revisions))), patience))
 	if err := api.ParseError(reply.Header, reply.Data); err != nil && api.KindOf(err) != api.KindCompacted {
 		d.t.Fatal(err)
 	}
@@ -298,7 +298,7 @@ func (d *differential) manage() {
 		next.Storage, next.LimitMarkerTTL = d.bucket.Storage, max(next.LimitMarkerTTL, d.bucket.LimitMarkerTTL)
 		got := d.both(fmt.Sprintf("update to %+v", next), func(s *side) string {
 			_, err := s.js.UpdateKeyValue(s.ctx, next)
-			return s.failure(err) + "\n" + must.Get(s.apis[0].status()) + s.listed()
+			return s.failure(err) + "\n" + must.In(d.t).Get(s.apis[0].status()) + s.listed()
 		})
 		if strings.HasPrefix(got, "ok") {
 			d.bucket = next
@@ -327,16 +327,16 @@ func (d *differential) expiry() {
 	d.both("create with a TTL", func(s *side) string {
 		revision, err := s.kv.Create(s.ctx, "k", []byte("v"), jetstream.KeyTTL(time.Second))
 		must.OK(d.t, err)
-		e := must.Get(s.observer.next())
+		e := must.In(d.t).Get(s.observer.next())
 		if e.revision == revision { // a busy JetStream can remove it before it is delivered
-			e = must.Get(s.observer.next())
+			e = must.In(d.t).Get(s.observer.next())
 		}
 		s.revisions = append(s.revisions, revision, e.revision)
 		return s.entry(e, nil)
 	})
 	d.both("read the marker", func(s *side) string {
-		m := must.Get(s.stream.GetLastMsgForSubject(s.ctx, "$KV."+s.name+".k"))
-		return fmt.Sprint(s.number(m.Sequence), m.Header.Get(jetstream.MarkerReasonHeader), s.entry(s.apis[0].get("k", 0)), must.Get(s.apis[0].status()), s.watch(0, watchOptions{}))
+		m := must.In(d.t).Get(s.stream.GetLastMsgForSubject(s.ctx, "$KV."+s.name+".k"))
+		return fmt.Sprint(s.number(m.Sequence), m.Header.Get(jetstream.MarkerReasonHeader), s.entry(s.apis[0].get("k", 0)), must.In(d.t).Get(s.apis[0].status()), s.watch(0, watchOptions{}))
 	})
 	d.both("create it again", func(s *side) string {
 		_, early := s.apis[0].update("k", nil, 0)

@@ -23,11 +23,11 @@ func TestConsumersOfUsers(t *testing.T) {
 	ctx, root := waittest.Context(t), enableUsers(t, c)
 	as := func(user string) *nats.Conn { return connect(t, c.URLs[0], nats.UserInfo(user, user)) }
 	bucketOf(t, as("root"), jetstream.KeyValueConfig{Bucket: "b"})
-	must.Get(root.Txn().Then(client.Put("/b/app/1", nil), client.Put("/b/app/2", nil), client.Put("/b/app/3", nil), client.Put("/b/secret", nil)).Commit(ctx))
-	own, other := must.Get(must.Get(jetstream.New(as("partial"))).Stream(ctx, "KV_b")), as("reader")
+	must.In(t).Get(root.Txn().Then(client.Put("/b/app/1", nil), client.Put("/b/app/2", nil), client.Put("/b/app/3", nil), client.Put("/b/secret", nil)).Commit(ctx))
+	own, other := must.In(t).Get(must.In(t).Get(jetstream.New(as("partial"))).Stream(ctx, "KV_b")), as("reader")
 
 	t.Run("subjects need read permission", func(t *testing.T) {
-		if got := must.Get(own.Info(ctx, jetstream.WithSubjectFilter("$KV.b.app.*"))).State.Subjects; len(got) != 3 {
+		if got := must.In(t).Get(own.Info(ctx, jetstream.WithSubjectFilter("$KV.b.app.*"))).State.Subjects; len(got) != 3 {
 			t.Errorf("subjects: %v", got)
 		}
 		if _, err := own.Info(ctx, jetstream.WithSubjectFilter(">")); err == nil || !strings.Contains(err.Error(), "permission_denied") {
@@ -41,9 +41,9 @@ func TestConsumersOfUsers(t *testing.T) {
 		}
 	})
 	t.Run("Next gets through a transaction", func(t *testing.T) {
-		ordered := must.Get(own.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{FilterSubjects: []string{"$KV.b.app.>"}}))
+		ordered := must.In(t).Get(own.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{FilterSubjects: []string{"$KV.b.app.>"}}))
 		for i := 1; i <= 3; i++ {
-			if got := must.Get(pullOne(ordered)).Subject(); got != fmt.Sprint("$KV.b.app.", i) {
+			if got := must.In(t).Get(pullOne(ordered)).Subject(); got != fmt.Sprint("$KV.b.app.", i) {
 				t.Fatalf("entry %d is %s", i, got)
 			}
 		}
@@ -51,13 +51,13 @@ func TestConsumersOfUsers(t *testing.T) {
 
 	// Only its user reaches a durable consumer.
 	config := jetstream.ConsumerConfig{Durable: "d", FilterSubject: "$KV.b.app.>", AckWait: patience}
-	durable := must.Get(own.CreateConsumer(ctx, config))
-	first := must.Get(pullOne(durable))
+	durable := must.In(t).Get(own.CreateConsumer(ctx, config))
+	first := must.In(t).Get(pullOne(durable))
 	must.OK(t, other.Publish(first.Reply(), nil))
 	if m, _ := ask(t, other, message("$JS.API.CONSUMER.NAMES.KV_b", "")); !strings.Contains(string(m.Data), `"consumers":[]`) {
 		t.Errorf("another user's consumers: %s", m.Data)
 	}
-	if n := must.Get(durable.Info(ctx)).NumAckPending; n != 1 {
+	if n := must.In(t).Get(durable.Info(ctx)).NumAckPending; n != 1 {
 		t.Fatalf("%d entries are unacknowledged", n)
 	}
 
@@ -75,7 +75,7 @@ func TestConsumersOfUsers(t *testing.T) {
 		t.Errorf("a pull: %v", err)
 	}
 	durable = retried(t, func(ctx context.Context) (jetstream.Consumer, error) { return own.CreateConsumer(ctx, config) })
-	if got := must.Get(pullOne(durable)).Subject(); got != first.Subject() {
+	if got := must.In(t).Get(pullOne(durable)).Subject(); got != first.Subject() {
 		t.Errorf("the first entry is %s", got)
 	}
 }

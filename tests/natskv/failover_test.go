@@ -21,7 +21,7 @@ import (
 // quietWatch is an ordered consumer without heartbeats, so only a node can make its client resume.
 func quietWatch(t *testing.T, nc *nats.Conn, bucket string) *nats.Subscription {
 	t.Helper()
-	sub := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	sub := must.In(t).Get(nc.SubscribeSync(nc.NewInbox()))
 	if _, failure := ask(t, nc, consumerRequest(bucket, ordered(sub.Subject)+`,"filter_subject":"$KV.`+bucket+`.quiet"`)); failure != "" {
 		t.Fatal(failure)
 	}
@@ -30,7 +30,7 @@ func quietWatch(t *testing.T, nc *nats.Conn, bucket string) *nats.Subscription {
 
 func expectReset(t *testing.T, sub *nats.Subscription) {
 	t.Helper()
-	if meta := must.Get(must.Get(sub.NextMsg(patience)).Metadata()); meta.Sequence.Consumer == 1 {
+	if meta := must.In(t).Get(must.In(t).Get(sub.NextMsg(patience)).Metadata()); meta.Sequence.Consumer == 1 {
 		t.Fatalf("got the entry %+v, want one with a wrong count", meta)
 	}
 }
@@ -107,7 +107,7 @@ func TestForwardedWritesTakeEffectOnce(t *testing.T) {
 	wg.Wait()
 	native := c.ClientOf((leader + 1) % 3)
 	for i, n := range acknowledged {
-		if got := must.Get(native.Get(waittest.Context(t), "/b/"+strconv.Itoa(i))).Version; got < n || got > n+unknown[i] {
+		if got := must.In(t).Get(native.Get(waittest.Context(t), "/b/"+strconv.Itoa(i))).Version; got < n || got > n+unknown[i] {
 			t.Errorf("client %d: %d puts took effect, %d were acknowledged and %d had an unknown outcome", i, got, n, unknown[i])
 		}
 	}

@@ -31,7 +31,7 @@ func TestBehindHub(t *testing.T) {
 			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login, Prefix: "a", Flags: flags}}, Config: "max_payload: 1MB"})
 			ctx, nc := waittest.Context(t), hub.Conn(account, 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 			settings := jetstream.KeyValueConfig{Bucket: "b"}
-			js := must.Get(jetstream.NewWithDomain(nc, "store"))
+			js := must.In(t).Get(jetstream.NewWithDomain(nc, "store"))
 			kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) { return js.CreateKeyValue(ctx, settings) })
 			own := bucketOf(t, nc, settings) // the hub's JetStream has a bucket of the same name
 			put(t, own, "hub", "1")
@@ -43,25 +43,25 @@ func TestBehindHub(t *testing.T) {
 				put(t, kv, "a", value)
 				expect(t, w, "a="+value)
 			}
-			if got := must.Get(native.Get(ctx, "/b/a")); got.Version != 8 {
+			if got := must.In(t).Get(native.Get(ctx, "/b/a")); got.Version != 8 {
 				t.Fatalf("8 puts took effect %d times", got.Version)
 			}
 			if _, err := own.Get(ctx, "a"); !errors.Is(err, jetstream.ErrKeyNotFound) {
 				t.Fatalf("the hub's own bucket: %v", err)
 			}
-			messages := must.Get(must.Get(js.OrderedConsumer(ctx, "KV_b", jetstream.OrderedConsumerConfig{})).Messages())
-			if m := must.Get(messages.Next(jetstream.NextContext(ctx))); m.Subject() != "$KV.b.a" {
+			messages := must.In(t).Get(must.In(t).Get(js.OrderedConsumer(ctx, "KV_b", jetstream.OrderedConsumerConfig{})).Messages())
+			if m := must.In(t).Get(messages.Next(jetstream.NextContext(ctx))); m.Subject() != "$KV.b.a" {
 				t.Fatalf("pulled %s", m.Subject())
 			}
 			messages.Stop()
-			durable := must.Get(js.CreateConsumer(ctx, "KV_b", jetstream.ConsumerConfig{Durable: "d"}))
-			must.OK(t, must.Get(pullOne(durable)).DoubleAck(ctx))
-			if info := must.Get(durable.Info(ctx)); info.NumAckPending != 0 || info.AckFloor.Consumer != 1 {
+			durable := must.In(t).Get(js.CreateConsumer(ctx, "KV_b", jetstream.ConsumerConfig{Durable: "d"}))
+			must.OK(t, must.In(t).Get(pullOne(durable)).DoubleAck(ctx))
+			if info := must.In(t).Get(durable.Info(ctx)); info.NumAckPending != 0 || info.AckFloor.Consumer != 1 {
 				t.Fatalf("after an acknowledgement: %+v", info)
 			}
 
 			// A value that the hub cannot take gives errors, and leaves the link alone.
-			must.Get(native.Put(ctx, "/b/large", make([]byte, 1<<20+1)))
+			must.In(t).Get(native.Put(ctx, "/b/large", make([]byte, 1<<20+1)))
 			expect(t, w, "closed")
 			if _, err := kv.Get(ctx, "large"); err == nil || !strings.Contains(err.Error(), "max_payload") {
 				t.Errorf("a get of a large value: %v", err)
@@ -69,7 +69,7 @@ func TestBehindHub(t *testing.T) {
 			if _, failure := ask(t, nc, &nats.Msg{Subject: "$JS.store.API.STREAM.MSG.GET.KV_b", Data: []byte(`{"last_by_subj":"$KV.b.large"}`)}); !strings.HasPrefix(failure, "10054") {
 				t.Errorf("the same as JSON: %q", failure)
 			}
-			if keys := must.Get(kv.Keys(ctx)); len(keys) != 2 {
+			if keys := must.In(t).Get(kv.Keys(ctx)); len(keys) != 2 {
 				t.Errorf("keys: %v", keys)
 			}
 			if log := hub.Servers[0].Log(); strings.Contains(strings.ToLower(log), "maximum payload") {
@@ -85,7 +85,7 @@ func TestBehindHubWithoutJetStream(t *testing.T) {
 	c := start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true, NodeFlags: []string{"--nats-kv-domain", "store"}})
 	hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Flags: []string{"--nats-kv-domain", "store"}}}})
 	for _, account := range []string{hubtest.Link(0), hubtest.App} {
-		js := must.Get(jetstream.NewWithDomain(hub.Conn(account, 0), "store"))
+		js := must.In(t).Get(jetstream.NewWithDomain(hub.Conn(account, 0), "store"))
 		kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) {
 			return js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: account})
 		})

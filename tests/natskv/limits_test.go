@@ -24,7 +24,7 @@ func metric(t *testing.T, address, name string) float64 {
 	_, text := must.HTTPGet(t, "http://"+address+"/metrics")
 	for line := range strings.Lines(text) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
-			return must.Get(strconv.ParseFloat(strings.TrimSpace(value), 64))
+			return must.In(t).Get(strconv.ParseFloat(strings.TrimSpace(value), 64))
 		}
 	}
 	t.Fatalf("there is no metric %s", name)
@@ -41,7 +41,7 @@ func TestBadInput(t *testing.T) {
 	stream := func(extra string) *nats.Msg {
 		return message("$JS.API.STREAM.CREATE.KV_c", `{"name":"KV_c","subjects":["$KV.c.>"],"max_msgs_per_subject":1`+extra+`}`)
 	}
-	before := must.Get(c.Client().Status(ctx)).Revision
+	before := must.In(t).Get(c.Client().Status(ctx)).Revision
 
 	for _, bad := range []struct {
 		request        *nats.Msg
@@ -101,7 +101,7 @@ func TestBadInput(t *testing.T) {
 	if n := metric(t, metrics, "kvorum_natskv_unanswered_total"); n != 3 {
 		t.Errorf("%v requests were dropped", n)
 	}
-	if after := must.Get(c.Client().Put(ctx, "/last", nil)).Revision; after != before+1 {
+	if after := must.In(t).Get(c.Client().Put(ctx, "/last", nil)).Revision; after != before+1 {
 		t.Errorf("bad input made %d revisions", after-before-1)
 	}
 }
@@ -115,7 +115,7 @@ func TestConsumersPerConnection(t *testing.T) {
 	kv := bucketOf(t, other, jetstream.KeyValueConfig{Bucket: "b"})
 	for i := range limit + 1 {
 		inbox := nc.NewInbox()
-		must.Get(nc.Subscribe(inbox, func(*nats.Msg) {}))
+		must.In(t).Get(nc.Subscribe(inbox, func(*nats.Msg) {}))
 		if _, failure := ask(t, nc, consumerRequest("b", ordered(inbox))); (failure == "") != (i < limit) || i == limit && !strings.HasPrefix(failure, "10026") {
 			t.Fatalf("consumer %d: %q", i+1, failure)
 		}
@@ -132,7 +132,7 @@ func TestWatcherThatStopsReading(t *testing.T) {
 	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
 	kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "b"})
 	put(t, kv, "gone", "1")
-	stuck := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	stuck := must.In(t).Get(nc.SubscribeSync(nc.NewInbox()))
 	if _, failure := ask(t, nc, consumerRequest("b", strings.Replace(ordered(stuck.Subject), fmt.Sprint(int64(time.Hour)), "100000000", 1))); failure != "" {
 		t.Fatal(failure)
 	}
@@ -143,14 +143,14 @@ func TestWatcherThatStopsReading(t *testing.T) {
 		put(t, kv, "large", fmt.Sprint(i, large))
 		expect(t, w, "large=")
 		if i == 3 {
-			must.Get(native.Delete(ctx, "/b/gone", client.WithPrev()))
+			must.In(t).Get(native.Delete(ctx, "/b/gone", client.WithPrev()))
 		}
 	}
 	put(t, kv, "large", "last")
 
 	final, entries := map[string]string{}, 0
 	for answering := false; final["$KV.b.large"] != "last"; {
-		switch m := must.Get(stuck.NextMsgWithContext(ctx)); {
+		switch m := must.In(t).Get(stuck.NextMsgWithContext(ctx)); {
 		case m.Header.Get("Nats-Consumer-Stalled") != "":
 			if !answering && entries > 3 {
 				t.Fatalf("%d entries were sent without an answer to flow control", entries)

@@ -75,7 +75,7 @@ func errorCode(err error) int {
 func bucketOf(t *testing.T, nc *nats.Conn, cfg jetstream.KeyValueConfig) jetstream.KeyValue {
 	t.Helper()
 	return retried(t, func(ctx context.Context) (jetstream.KeyValue, error) {
-		return must.Get(jetstream.New(nc)).CreateKeyValue(ctx, cfg)
+		return must.In(t).Get(jetstream.New(nc)).CreateKeyValue(ctx, cfg)
 	})
 }
 

@@ -86,7 +86,7 @@ func TestWildcardPurgeKeepsItsPlace(t *testing.T) {
 	bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b"})
 	for _, url := range c.URLs {
 		nc, inbox, replies := connect(t, url), nats.NewInbox(), ""
-		sub := must.Get(nc.SubscribeSync(inbox + ".*"))
+		sub := must.In(t).Get(nc.SubscribeSync(inbox + ".*"))
 		waittest.Until(t, "a round without an election", func() bool {
 			writes := []*nats.Msg{
 				message("$KV.b.jobs.a", "old"),
@@ -99,7 +99,7 @@ func TestWildcardPurgeKeepsItsPlace(t *testing.T) {
 			}
 			replies = ""
 			for range writes {
-				replies += string(must.Get(sub.NextMsg(waittest.Timeout)).Data)
+				replies += string(must.In(t).Get(sub.NextMsg(waittest.Timeout)).Data)
 			}
 			return !strings.Contains(replies, "10008")
 		})

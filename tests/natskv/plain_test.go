@@ -67,7 +67,7 @@ func TestLargeBucketIsFilledAndPurged(t *testing.T) {
 
 	ctx := waittest.Context(t)
 	native := func(subject, body string) string {
-		return string(must.Get(nc.RequestWithContext(ctx, subject, []byte(body))).Data)
+		return string(must.In(t).Get(nc.RequestWithContext(ctx, subject, []byte(body))).Data)
 	}
 	if reply := native(api.SubjectBucketPurge, `{"bucket":"b","bulk":true,"background":true}`); !strings.Contains(reply, `"background":true`) {
 		t.Fatal(reply)
@@ -75,12 +75,12 @@ func TestLargeBucketIsFilledAndPurged(t *testing.T) {
 	if _, err := kv.Get(ctx, "99.99"); !errors.Is(err, jetstream.ErrKeyNotFound) {
 		t.Errorf("a get of a purged key: %v", err)
 	}
-	must.Get(kv.Create(ctx, "99.98", nil))
+	must.In(t).Get(kv.Create(ctx, "99.98", nil))
 	if n := retried(t, kv.Status).Values(); n != 1 {
 		t.Errorf("the bucket has %d entries", n)
 	}
 	waittest.Until(t, "the last key to be deleted", func() bool {
 		return strings.Contains(native(api.SubjectGet+"b.99.99", ""), string(api.KindNotFound))
 	})
-	must.Get(kv.Get(ctx, "99.98"))
+	must.In(t).Get(kv.Get(ctx, "99.98"))
 }

@@ -18,10 +18,10 @@ func TestMaxBytesIsAQuota(t *testing.T) {
 	c := start(t, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, native := waittest.Context(t), c.Client()
 	kv := bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b", MaxBytes: 100})
-	if got := must.Get(kv.Status(ctx)).Config().MaxBytes; got != 100 {
+	if got := must.In(t).Get(kv.Status(ctx)).Config().MaxBytes; got != 100 {
 		t.Errorf("max_bytes is %d", got)
 	}
-	must.Get(kv.Put(ctx, "a", make([]byte, 96)))
+	must.In(t).Get(kv.Put(ctx, "a", make([]byte, 96)))
 
 	var refusal *jetstream.APIError
 	if _, err := kv.Put(ctx, "b", nil); !errors.As(err, &refusal) || refusal.ErrorCode != 10077 || !strings.Contains(refusal.Description, `"/b/"`) {
@@ -34,14 +34,14 @@ func TestMaxBytesIsAQuota(t *testing.T) {
 		t.Errorf("the marker of a key without entries: %v", err)
 	}
 	must.OK(t, errors.Join(kv.Delete(ctx, "a"), kv.Delete(ctx, "none")))
-	must.Get(kv.Put(ctx, "b", nil))
+	must.In(t).Get(kv.Put(ctx, "b", nil))
 
-	got := must.Get(native.SetQuota(ctx, "/b", client.QuotaAmounts{Bytes: 10}))
+	got := must.In(t).Get(native.SetQuota(ctx, "/b", client.QuotaAmounts{Bytes: 10}))
 	if want := (client.QuotaAmounts{Bytes: int64(len("/b/none/b/a/b/b")), Keys: 1}); got.Used != want || !got.Exceeded() {
 		t.Errorf("the quota is %+v, want the usage %+v", got, want)
 	}
 	must.OK(t, native.RemoveQuota(ctx, "/b"))
-	if all := must.Get(native.Quotas(ctx)); len(all) != 1 || !all[0].Bucket || all[0].Limit.Bytes != 100 {
+	if all := must.In(t).Get(native.Quotas(ctx)); len(all) != 1 || !all[0].Bucket || all[0].Limit.Bytes != 100 {
 		t.Errorf("the quotas are %+v", all)
 	}
 }

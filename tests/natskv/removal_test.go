@@ -43,7 +43,7 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 			for j := range 100 {
 				puts = append(puts, client.Put(key(i+j), []byte("old"), client.WithBucketOwned()))
 			}
-			must.Get(native.Txn().Then(puts...).Commit(ctx))
+			must.In(t).Get(native.Txn().Then(puts...).Commit(ctx))
 		}
 		next := c.Nodes[(c.Leader()+1)%3].Name
 		must.OK(t, first())
@@ -60,7 +60,7 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 			},
 			func(ctx context.Context) error { return createThroughEtcd(ctx, c.Etcd[0], key(keys-3), "new") },
 			func(ctx context.Context) error {
-				kv, err := must.Get(jetstream.New(nc)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: name})
+				kv, err := must.In(t).Get(jetstream.New(nc)).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: name})
 				if err == nil {
 					_, err = kv.Create(ctx, fmt.Sprintf("%05d", keys-4), []byte("new"))
 				}
@@ -76,7 +76,7 @@ func TestRemovalIsTrueInAllAPIs(t *testing.T) {
 			})
 		}
 		clients.Wait()
-		left := must.Get(native.Range(ctx, client.Prefix("/"+name+"/"), client.CountOnly())).Count
+		left := must.In(t).Get(native.Range(ctx, client.Prefix("/"+name+"/"), client.CountOnly())).Count
 		for i := range 4 {
 			if kv, err := native.Get(ctx, key(keys-1-i)); err != nil || string(kv.Value) != "new" || left != 4 {
 				t.Errorf("%s is %v, %v, and %d keys are left", key(keys-1-i), kv, err, left)
@@ -97,11 +97,11 @@ func TestConcurrentPurgesAllSucceed(t *testing.T) {
 		for j := i; j < i+100; j++ {
 			puts = append(puts, client.Put(fmt.Sprintf("/b/%05d/%d", j, j%6), nil, client.WithBucketOwned()))
 		}
-		must.Get(native.Txn().Then(puts...).Commit(ctx))
+		must.In(t).Get(native.Txn().Then(puts...).Commit(ctx))
 	}
 	var clients sync.WaitGroup
 	for job := range 6 {
-		stream := must.Get(must.Get(jetstream.New(connect(t, c.URLs[job%len(c.URLs)]))).Stream(ctx, "KV_b"))
+		stream := must.In(t).Get(must.In(t).Get(jetstream.New(connect(t, c.URLs[job%len(c.URLs)]))).Stream(ctx, "KV_b"))
 		clients.Go(func() {
 			if err := stream.Purge(ctx, jetstream.WithPurgeSubject(fmt.Sprint("$KV.b.*.", job))); err != nil {
 				t.Errorf("purge %d: %v", job, err)
@@ -109,14 +109,14 @@ func TestConcurrentPurgesAllSucceed(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	must.Equal(t, must.Get(native.Range(ctx, client.Prefix("/b/"), client.CountOnly())).Count, 0)
+	must.Equal(t, must.In(t).Get(native.Range(ctx, client.Prefix("/b/"), client.CountOnly())).Count, 0)
 }
 
 // createThroughEtcd puts a key unless it exists.
 func createThroughEtcd(ctx context.Context, address, key, value string) error {
 	encode := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	body := fmt.Sprintf(`{"compare":[{"key":%[1]q,"target":"CREATE","create_revision":0}],"success":[{"request_put":{"key":%[1]q,"value":%[2]q}}]}`, encode(key), encode(value))
-	resp, err := http.DefaultClient.Do(must.Get(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v3/kv/txn", strings.NewReader(body))))
+	resp, err := http.DefaultClient.Do(must.OrPanic(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v3/kv/txn", strings.NewReader(body))))
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func askRestartedFollower(t *testing.T, c *harness.Cluster, writer jetstream.Key
 	}
 	var revision int64
 	for range txns {
-		revision = must.Get(native.Txn().Then(puts...).Commit(ctx)).Revision
+		revision = must.In(t).Get(native.Txn().Then(puts...).Commit(ctx)).Revision
 	}
 	applied := c.AwaitStatus("the transactions", native, follower, func(s *kvpb.StatusResponse) bool { return s.Revision >= revision }).AppliedIndex
 	// With the next entry, the follower stores that those are committed. So its replay covers them.
@@ -59,7 +59,7 @@ func askRestartedFollower(t *testing.T, c *harness.Cluster, writer jetstream.Key
 
 	nc = connect(t, c.URLs[follower], nats.RetryOnFailedConnect(true), nats.ReconnectJitter(0, 0))
 	waittest.Until(t, "the connection", nc.IsConnected)
-	_, err := must.Get(jetstream.New(nc)).KeyValue(ctx, "b")
+	_, err := must.In(t).Get(jetstream.New(nc)).KeyValue(ctx, "b")
 	if errors.Is(err, nats.ErrNoResponders) || err != nil && !unavailable(err) {
 		t.Fatal("the first request: ", err)
 	}

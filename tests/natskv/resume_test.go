@@ -43,7 +43,7 @@ func TestResumeOfOneKeyAfterATransaction(t *testing.T) {
 	native := c.Client()
 	resumeAfter := func(ops ...client.Op) jetstream.KeyWatcher {
 		t.Helper()
-		done := must.Get(native.Txn().Then(ops...).Commit(waittest.Context(t)))
+		done := must.In(t).Get(native.Txn().Then(ops...).Commit(waittest.Context(t)))
 		return watch(t, kv, "z", jetstream.ResumeFromRevision(uint64(done.Revision)+1))
 	}
 	expect(t, resumeAfter(client.Put("/b/a", []byte("1")), client.Put("/b/z", []byte("1"))), "current")

@@ -22,17 +22,17 @@ func TestBucketsOfSeveralSteps(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
-	js := must.Get(jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(200)))
+	js := must.In(t).Get(jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(200)))
 	fill := func(t *testing.T, name string) jetstream.KeyValue {
 		kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: name})
 		for i := range 9000 {
-			must.Get(js.PublishAsync(fmt.Sprintf("$KV.%s.m%04d", name, i), nil, jetstream.WithStallWait(time.Minute)))
+			must.In(t).Get(js.PublishAsync(fmt.Sprintf("$KV.%s.m%04d", name, i), nil, jetstream.WithStallWait(time.Minute)))
 		}
 		<-js.PublishAsyncComplete()
 		return kv
 	}
 	count := func(prefix string) int64 {
-		return must.Get(native.Range(ctx, client.Prefix(prefix), client.CountOnly())).Count
+		return must.In(t).Get(native.Range(ctx, client.Prefix(prefix), client.CountOnly())).Count
 	}
 	// whileWriting runs fn while pairs of keys are put: one before the old keys, then one after them.
 	whileWriting := func(kv jetstream.KeyValue, fn func()) {
@@ -58,7 +58,7 @@ func TestBucketsOfSeveralSteps(t *testing.T) {
 
 	t.Run("a purge spares later writes", func(t *testing.T) {
 		kv := fill(t, "purged")
-		whileWriting(kv, func() { must.OK(t, must.Get(js.Stream(ctx, "KV_purged")).Purge(ctx)) })
+		whileWriting(kv, func() { must.OK(t, must.In(t).Get(js.Stream(ctx, "KV_purged")).Purge(ctx)) })
 		if a, m, z := count("/purged/a"), count("/purged/m"), count("/purged/z"); m > 0 || z < a {
 			t.Errorf("%d old keys are left, and of the pairs %d first and %d second keys", m, a, z)
 		}

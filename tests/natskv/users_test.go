@@ -47,7 +47,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	c := start(t, harness.Options{OwnUsers: true})
 	ctx, root := waittest.Context(t), enableUsers(t, c)
 	as := func(user string, node int) *nats.Conn { return connect(t, c.URLs[node], nats.UserInfo(user, user)) }
-	leader := slices.IndexFunc(c.Nodes, func(p *harness.Process) bool { return p.Name == must.Get(root.Status(ctx)).Leader })
+	leader := slices.IndexFunc(c.Nodes, func(p *harness.Process) bool { return p.Name == must.In(t).Get(root.Status(ctx)).Leader })
 	leader = max(0, leader)
 	settings := jetstream.KeyValueConfig{Bucket: "b"}
 	kv := bucketOf(t, as("root", leader), settings)
@@ -106,20 +106,20 @@ func TestWhoMayDoWhat(t *testing.T) {
 		}
 	}
 
-	before := must.Get(kv.Status(ctx)).Values()
+	before := must.In(t).Get(kv.Status(ctx)).Values()
 	_, failure := ask(t, as("writer", leader), message("$KV.b.>", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
-	after := must.Get(kv.Status(ctx)).Values()
+	after := must.In(t).Get(kv.Status(ctx)).Values()
 	if !strings.HasPrefix(failure, "10003") || after != before {
 		t.Errorf("a purge with a wildcard and without the right to read: %q, and %d entries became %d", failure, before, after)
 	}
 
-	must.Get(root.ChangeUsers(ctx, client.GrantSpan("reader", client.MayWrite, client.Key("/b/*"))))
+	must.In(t).Get(root.ChangeUsers(ctx, client.GrantSpan("reader", client.MayWrite, client.Key("/b/*"))))
 	_, failure = ask(t, as("reader", leader), message("$KV.b.*", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
-	if after := must.Get(kv.Status(ctx)).Values(); !strings.HasPrefix(failure, "10003") || after != before {
+	if after := must.In(t).Get(kv.Status(ctx)).Values(); !strings.HasPrefix(failure, "10003") || after != before {
 		t.Errorf("a purge with the right to write only its marker: %q, and %d entries became %d", failure, before, after)
 	}
 
-	partial := must.Get(must.Get(jetstream.New(as("partial", leader))).KeyValue(ctx, "b"))
+	partial := must.In(t).Get(must.In(t).Get(jetstream.New(as("partial", leader))).KeyValue(ctx, "b"))
 	if e, err := partial.GetRevision(ctx, "secret", secret); err == nil {
 		t.Errorf("a get by revision shows %s", describe(e))
 	}
@@ -135,13 +135,13 @@ func TestWhoMayDoWhat(t *testing.T) {
 		// The node closes the reader's connection. It leaves that of a user who loses a range without
 		// subjects of its own, and must end the watch by itself.
 		odd := client.Interval("/b/s"+strings.Repeat("a", api.MaxSubjectKeyBytes), "/b/t")
-		must.Get(root.ChangeUsers(ctx, client.GrantSpan("partial", client.MayRead, odd)))
-		reader := must.Get(must.Get(jetstream.New(as("reader", (leader+1)%3))).KeyValue(ctx, "b"))
+		must.In(t).Get(root.ChangeUsers(ctx, client.GrantSpan("partial", client.MayRead, odd)))
+		reader := must.In(t).Get(must.In(t).Get(jetstream.New(as("reader", (leader+1)%3))).KeyValue(ctx, "b"))
 		watches := []jetstream.KeyWatcher{watch(t, reader, "secret"), watch(t, partial, "secret")}
 		for _, w := range watches {
 			expect(t, w, "secret=1", "current")
 		}
-		must.Get(root.ChangeUsers(ctx, client.RevokeRole("reader", "reader"), client.RevokeSpan("partial", odd)))
+		must.In(t).Get(root.ChangeUsers(ctx, client.RevokeRole("reader", "reader"), client.RevokeSpan("partial", odd)))
 		put(t, kv, "secret", "2")
 		for _, w := range watches {
 			expect(t, w, "closed")
@@ -153,9 +153,9 @@ func TestTLS(t *testing.T) {
 	t.Parallel()
 	c, dir := start(t, harness.Options{Nodes: 1, OwnUsers: true}), t.TempDir()
 	enableUsers(t, c)
-	ca := must.Get(authority.Create(dir, false))
-	node := must.Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
-	user := must.Get(ca.Issue(authority.Request{Kind: certs.User, Name: "root"}, false))
+	ca := must.In(t).Get(authority.Create(dir, false))
+	node := must.In(t).Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
+	user := must.In(t).Get(ca.Issue(authority.Request{Kind: certs.User, Name: "root"}, false))
 	c.Nodes[0].Restart("--ca-file", node.CA, "--cert-file", node.Cert, "--key-file", node.Key, "--client-cert-auth")
 	nc := connect(t, c.URLs[0], nats.RetryOnFailedConnect(true), nats.Secure(&tls.Config{}), nats.RootCAs(user.CA), nats.ClientCert(user.Cert, user.Key))
 	c.Until("a connection", func(context.Context) bool { return nc.IsConnected() })

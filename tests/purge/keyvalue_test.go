@@ -24,10 +24,10 @@ func keyValue(t *testing.T) surface {
 				return strings.ReplaceAll(replies, base64.StdEncoding.EncodeToString([]byte(secret)), secret)
 			},
 			"CONSUMER.CREATE": func(r *reader) string {
-				inbox := must.Get(r.nc.SubscribeSync(nats.NewInbox()))
+				inbox := must.In(t).Get(r.nc.SubscribeSync(nats.NewInbox()))
 				defer inbox.Unsubscribe()
 				r.consumer("CONSUMER.CREATE", `"name":%q,"ack_policy":"none","deliver_subject":"`+inbox.Subject+`"`)
-				return string(must.Get(inbox.NextMsgWithContext(r.ctx)).Data)
+				return string(must.In(t).Get(inbox.NextMsgWithContext(r.ctx)).Data)
 			},
 			"CONSUMER.DURABLE.CREATE": func(r *reader) string {
 				return r.pull(r.consumer("CONSUMER.DURABLE.CREATE", `"durable_name":%q,"ack_policy":"explicit"`))
@@ -59,7 +59,7 @@ func (r *reader) consumer(operation, settings string) (name string) {
 
 // pull returns the consumer's oldest entry.
 func (r *reader) pull(consumer string) string {
-	inbox := must.Get(r.nc.SubscribeSync(nats.NewInbox()))
+	inbox := must.In(r.t).Get(r.nc.SubscribeSync(nats.NewInbox()))
 	defer inbox.Unsubscribe()
 	must.OK(r.t, r.nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_app."+consumer, inbox.Subject, []byte(`{"batch":1}`)))
 	m, err := inbox.NextMsgWithContext(r.ctx)

@@ -77,7 +77,7 @@ func batch(subject string) probe {
 	return func(r *reader) string {
 		parts := []*kvpb.BatchPart{{Subject: api.SubjectRange, Body: r.expand(rangeAtRevision)}}
 		header := nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
-		return string(r.request(&nats.Msg{Subject: subject, Header: header, Data: must.Get(proto.Marshal(&kvpb.Batch{Parts: parts}))}).Data)
+		return string(r.request(&nats.Msg{Subject: subject, Header: header, Data: must.OrPanic(proto.Marshal(&kvpb.Batch{Parts: parts}))}).Data)
 	}
 }
 

@@ -74,12 +74,12 @@ func TestNoOperationReturnsAPurgedValue(t *testing.T) {
 	probes := allProbes(t)
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 1, NatsKV: true, OwnUsers: true})
 	c.AwaitVersion(len(c.Nodes), roster.Version)
-	gateway := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd, Logger: zap.NewNop()}))
+	gateway := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd, Logger: zap.NewNop()}))
 	defer gateway.Close()
 	r := &reader{t: t, ctx: waittest.Context(t), nc: connect.NATS(t, c.URLs[0]), etcd: gateway}
 
 	// These keep the fan-out and the gateway following the store.
-	must.Get(r.nc.SubscribeSync("kvwatch.>"))
+	must.In(t).Get(r.nc.SubscribeSync("kvwatch.>"))
 	later := gateway.Watch(r.ctx, "/later", clientv3.WithCreatedNotify())
 	<-later
 	r.change(api.SubjectBucketSet, `{"name":"app","settings":{"history":"5"}}`)

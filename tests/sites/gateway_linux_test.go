@@ -30,14 +30,14 @@ func TestGatewayOfALaggingNodeFollowsTheLeader(t *testing.T) {
 		s.awaitReady(n)
 	}
 	ctx := waittest.Context(t)
-	leader := must.Get(s.connect(s.voters...).Status(ctx)).Leader
+	leader := must.In(t).Get(s.connect(s.voters...).Status(ctx)).Leader
 	i := slices.IndexFunc(s.voters, func(n *node) bool { return n.Name != leader })
 	lagging, others := s.voters[i], slices.Delete(slices.Clone(s.voters), i, i+1)
 	writer := s.connect(others...)
 	next := watchJSON(t, lagging.host.Address+":2379", "/k")
 	putAndReceive := func(when string) {
 		for range 3 {
-			revision := must.Get(writer.Put(ctx, "/k", nil)).Revision
+			revision := must.In(t).Get(writer.Put(ctx, "/k", nil)).Revision
 			if got := next(); len(got) != 1 || got[0].Kv.ModRevision != revision {
 				t.Fatalf("%s: got %v, want the event of revision %d", when, got, revision)
 			}
@@ -59,7 +59,7 @@ func TestGatewayOfALaggingNodeFollowsTheLeader(t *testing.T) {
 // pollsAt returns how many polls for the leader's events a node has answered.
 func pollsAt(t *testing.T, c *client.Client, node string) int {
 	var stats micro.Stats
-	reply := must.Get(c.Conn().Request("$SRV.STATS.kvorum-node."+node, nil, waittest.Timeout))
+	reply := must.In(t).Get(c.Conn().Request("$SRV.STATS.kvorum-node."+node, nil, waittest.Timeout))
 	must.OK(t, json.Unmarshal(reply.Data, &stats))
 	for _, e := range stats.Endpoints {
 		if e.Name == "feed-leader" {

@@ -46,7 +46,7 @@ type sites struct {
 
 // startSites starts the voters. The standby is left to the test.
 func startSites(t *testing.T, flags ...string) *sites {
-	s := &sites{t: t, dir: t.TempDir(), net: must.Get(network.New())}
+	s := &sites{t: t, dir: t.TempDir(), net: must.In(t).Get(network.New())}
 	must.WriteFile(t, filepath.Join(s.dir, "secret"), "a-secret-of-this-test-alone")
 	var founders []process.Node
 	for i := range 3 {
@@ -63,7 +63,7 @@ func startSites(t *testing.T, flags ...string) *sites {
 }
 
 func (s *sites) add(name string) *node {
-	h := must.Get(s.net.Add(name))
+	h := must.In(s.t).Get(s.net.Add(name))
 	n := &node{host: h, Node: process.Node{
 		Name: name, DataDir: filepath.Join(s.dir, name), SecretFile: filepath.Join(s.dir, "secret"),
 		Listen: h.Address + ":4222", PeerListen: h.Address + ":7000", RouteListen: h.Address + ":6222",

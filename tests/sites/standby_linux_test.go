@@ -110,7 +110,7 @@ func TestLosingTheFirstSite(t *testing.T) {
 	s.awaitReady(far)
 
 	restored := s.connect(far)
-	revision := must.Get(restored.Status(waittest.Context(t))).Revision
+	revision := must.In(t).Get(restored.Status(waittest.Context(t))).Revision
 	if got, want := contents(t, restored, 0), contents(t, old, revision); len(got) == 0 || !slices.Equal(got, want) {
 		t.Errorf("its %d keys differ from the %d of the old store at revision %d", len(got), len(want), revision)
 	}
@@ -132,15 +132,15 @@ func TestNarrowLink(t *testing.T) {
 	for _, n := range s.voters {
 		s.awaitReady(n)
 	}
-	leader := must.Get(c.Status(ctx)).Leader
+	leader := must.In(t).Get(c.Status(ctx)).Leader
 	away := s.voters[slices.IndexFunc(s.voters, func(n *node) bool { return n.Name != leader })]
 	away.Kill()
-	before := must.Get(c.StatusOf(ctx, leader)).RaftIndex
+	before := must.In(t).Get(c.StatusOf(ctx, leader)).RaftIndex
 	for i := range 64 {
 		_, _ = rand.Read(value) // it never fails
 		must.OK(t, must.Err(c.Put(ctx, fmt.Sprint("/large/", i), value)))
 	}
-	waittest.Until(t, "a truncated log", func() bool { return must.Get(c.StatusOf(ctx, leader)).FirstIndex > before+2 })
+	waittest.Until(t, "a truncated log", func() bool { return must.In(t).Get(c.StatusOf(ctx, leader)).FirstIndex > before+2 })
 
 	// At this rate, a transfer takes longer than the test waits.
 	s.link(network.Link{RoundTrip: roundTrip, BytesPerSecond: network.Mbit / 2})

@@ -54,7 +54,7 @@ func (c *cluster) read(b *testing.B, node int) map[string]float64 {
 	all := map[string]float64{}
 	for line := range strings.SplitSeq(text, "\n") {
 		if name, value, ok := strings.Cut(line, " "); ok && !strings.HasPrefix(name, "#") {
-			all[name] = must.Get(strconv.ParseFloat(value, 64))
+			all[name] = must.In(b).Get(strconv.ParseFloat(value, 64))
 		}
 	}
 	for _, name := range []string{cpu, memory, toNodes, toOthers} {

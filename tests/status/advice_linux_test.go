@@ -33,14 +33,14 @@ func TestAdviceForAFullStore(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true, NodeFlags: []string{"--quota-bytes", "4MiB"}})
 	value, keys, cl := make([]byte, 500_000), 0, c.Client()
 	c.Until("the store to be full", func(ctx context.Context) bool {
-		must.Get(rand.Read(value))
+		must.In(t).Get(rand.Read(value))
 		keys++
 		_, err := cl.Put(ctx, fmt.Sprint("/old/", keys), value)
 		return api.KindOf(err) == api.KindNoSpace
 	})
 	status, _ := await(t, `Degraded: node-1 reports no_space\.\n.*delete keys`, via(c))
 
-	must.Get(cl.DeleteRange(t.Context(), client.Prefix("/old/")))
+	must.In(t).Get(cl.DeleteRange(t.Context(), client.Prefix("/old/")))
 	follow(t, status, via(c))
 	await(t, healthy, via(c))
 	c.AwaitPut("a write after the advice", cl, "/new", value)
@@ -48,7 +48,7 @@ func TestAdviceForAFullStore(t *testing.T) {
 
 func TestAdviceForAnAlarmRaisedByHand(t *testing.T) {
 	t.Parallel()
-	etcdctl := must.Get(harness.EtcdProgram("etcdctl"))
+	etcdctl := must.In(t).Get(harness.EtcdProgram("etcdctl"))
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, OwnUsers: true})
 	cl := c.Client()
 	must.OK(t, cl.Call(t.Context(), api.SubjectMemberUpdate, &kvpb.MemberUpdateRequest{Id: 1, RaiseAlarm: true}, new(kvpb.MembersResponse)))

@@ -62,7 +62,7 @@ func TestFaultsOfTheFanout(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, Inside: true, OwnUsers: true})
 	root := c.EnableUsers(harness.User("guest", "guest")...)
-	before := must.Get(root.Status(t.Context())).GetAppliedIndex()
+	before := must.In(t).Get(root.Status(t.Context())).GetAppliedIndex()
 	guest := []string{via(c), "--user=guest:guest"}
 	await(t, healthy, guest...)
 
@@ -73,7 +73,7 @@ func TestFaultsOfTheFanout(t *testing.T) {
 	if _, code := await(t, `Degraded: no fan-out is connected`, guest...); code != 0 {
 		t.Errorf("exit code %d, although all members answer", code)
 	}
-	if after := must.Get(root.Status(t.Context())).GetAppliedIndex(); after != before {
+	if after := must.In(t).Get(root.Status(t.Context())).GetAppliedIndex(); after != before {
 		t.Errorf("status has written: the log grew from %d to %d", before, after)
 	}
 

@@ -28,9 +28,9 @@ func TestUnequalRules(t *testing.T) {
 	if err := c.EnableUsers().Call(waittest.Context(t), api.SubjectGateway, forged, new(kvpb.GatewayResponse)); api.KindOf(err) != api.KindPermissionDenied {
 		t.Errorf("a user reports a policy: %v", err)
 	}
-	ca := must.Get(authority.Create(t.TempDir(), false))
-	own := must.Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
-	must.Get(ca.Issue(authority.Request{Kind: certs.User, Name: "thief"}, false))
+	ca := must.In(t).Get(authority.Create(t.TempDir(), false))
+	own := must.In(t).Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
+	must.In(t).Get(ca.Issue(authority.Request{Kind: certs.User, Name: "thief"}, false))
 	revoke := func(names ...string) []byte {
 		path, _, err := ca.Revoke(names...)
 		must.OK(t, err)
@@ -46,7 +46,7 @@ func TestUnequalRules(t *testing.T) {
 		"--nats-kv", "--max-request-bytes", "2000000", "--max-txn-ops", "200", "--max-subscriptions", "5000", "--quota-bytes", "2000000000",
 	}
 	first.Restart(slices.Concat(tls, rules, []string{"--etcd-listen", ports[0], "--websocket-listen", ports[1], "--leaf-listen", ports[2]})...)
-	twoCAs := must.TempFile(t, "ca.crt", append(must.ReadFile(t, own.CA), must.ReadFile(t, must.Get(authority.Create(t.TempDir(), false)).Files().CA)...))
+	twoCAs := must.TempFile(t, "ca.crt", append(must.ReadFile(t, own.CA), must.ReadFile(t, must.In(t).Get(authority.Create(t.TempDir(), false)).Files().CA)...))
 	joiner.Restart(append(tls, "--standby", "--allow-plain", "--ca-file", twoCAs)...)
 	fanout.Restart(append(tls, "--crl-file", behind)...)
 	gateway.Restart(append(tls, "--nats", c.URLs[0], "--nats-cert-file", own.Cert, "--nats-key-file", own.Key, "--nats-ca-file", own.CA)...)

@@ -28,7 +28,7 @@ func onTerminal(t *testing.T, args ...string) (text string, exitCode int) {
 	}
 	defer func() { _ = master.Close() }()
 	must.OK(t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
-	screen := must.Get(os.OpenFile(fmt.Sprint("/dev/pts/", must.Get(unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN))), os.O_RDWR|unix.O_NOCTTY, 0))
+	screen := must.In(t).Get(os.OpenFile(fmt.Sprint("/dev/pts/", must.In(t).Get(unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN))), os.O_RDWR|unix.O_NOCTTY, 0))
 	must.OK(t, unix.IoctlSetWinsize(int(screen.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 99, Col: 999}))
 	cmd := harness.Command(t, "kvorum", append([]string{"status"}, args...)...)
 	cmd.Stdout = screen

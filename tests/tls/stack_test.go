@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -33,16 +32,16 @@ type pki string
 
 func newPKI(t *testing.T) pki {
 	dir := t.TempDir()
-	ca := must.Get(authority.Create(dir, false))
+	ca := must.In(t).Get(authority.Create(dir, false))
 	for _, kind := range []certs.Kind{certs.Node, certs.Gateway} {
-		must.Get(ca.Issue(authority.Request{Kind: kind, Name: string(kind), Hosts: []string{"127.0.0.1"}}, false))
+		must.In(t).Get(ca.Issue(authority.Request{Kind: kind, Name: string(kind), Hosts: []string{"127.0.0.1"}}, false))
 	}
-	must.Get(ca.Issue(authority.Request{Kind: certs.User, Name: "root"}, false))
+	must.In(t).Get(ca.Issue(authority.Request{Kind: certs.User, Name: "root"}, false))
 	return pki(dir)
 }
 
-func (p pki) path(name string) string { return filepath.Join(string(p), name) }
-func (p pki) read(name string) []byte { return must.Get(os.ReadFile(p.path(name))) }
+func (p pki) path(name string) string               { return filepath.Join(string(p), name) }
+func (p pki) read(t testing.TB, name string) []byte { return must.ReadFile(t, p.path(name)) }
 
 func (p pki) write(t *testing.T, name string, parts ...[]byte) {
 	must.WriteFile(t, p.path(name), slices.Concat(parts...))
@@ -53,8 +52,8 @@ func (p pki) flags(prefix, name string) []string {
 }
 
 // client presents root's present certificate to any server, and resumes sessions.
-func (p pki) client() *tls.Config {
-	pair := must.Get(tls.LoadX509KeyPair(p.path("root.crt"), p.path("root.key")))
+func (p pki) client(t testing.TB) *tls.Config {
+	pair := must.In(t).Get(tls.LoadX509KeyPair(p.path("root.crt"), p.path("root.key")))
 	return &tls.Config{
 		InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(8),
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },

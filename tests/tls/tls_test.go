@@ -41,9 +41,9 @@ func page(url string, c *tls.Config) string {
 func TestClientCertAuth(t *testing.T) {
 	t.Parallel()
 	s, _ := startMutual(t)
-	strangers := map[string]*tls.Config{"didn't provide a certificate": {InsecureSkipVerify: true}, "unknown authority": newPKI(t).client()}
+	strangers := map[string]*tls.Config{"didn't provide a certificate": {InsecureSkipVerify: true}, "unknown authority": newPKI(t).client(t)}
 	for _, l := range s.listeners {
-		s.connect(t, l, s.client())
+		s.connect(t, l, s.client(t))
 		if _, err := l.dial(t, nil); err == nil {
 			t.Errorf("%s serves a client without TLS", l.protocol)
 		}
@@ -62,7 +62,7 @@ func TestClientCertAuth(t *testing.T) {
 	// The command has far more time than the test, so it must give up by itself.
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	caFile := must.TempFile(t, "ca.crt", s.read("ca.crt"))
+	caFile := must.TempFile(t, "ca.crt", s.read(t, "ca.crt"))
 	out, err := command(ctx, "kvorum", "get", "/a", "--server", s.URLs[0], "--ca-file", caFile, "--timeout", "24h").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "requires a client certificate") {
 		t.Errorf("kvorum without a certificate: %v: %s", err, out)
@@ -81,7 +81,7 @@ func TestAllowPlain(t *testing.T) {
 	t.Parallel()
 	s := startTLS(t, "--allow-plain")
 	for _, l := range s.listeners {
-		s.connect(t, l, s.client())
+		s.connect(t, l, s.client(t))
 		if l.protocol != "etcd" {
 			continue
 		}
@@ -95,30 +95,30 @@ func TestAllowPlain(t *testing.T) {
 func TestCARotation(t *testing.T) {
 	t.Parallel()
 	s, console := startMutual(t)
-	old, next, backup := s.client(), newPKI(t), t.TempDir()
+	old, next, backup := s.client(t), newPKI(t), t.TempDir()
 	var conns []net.Conn
 	for _, l := range s.listeners {
 		conns = append(conns, s.connect(t, l, old))
 	}
 	harness.Background(t, s.kvorum(t.Context(), "snapshot", "save", "--follow", backup, "--timeout", patience.String()))
 	write := func(key string) {
-		revision := strings.TrimSpace(string(must.Get(s.kvorum(t.Context(), "put", key, "v", "--timeout", patience.String()).Output())))
+		revision := strings.TrimSpace(string(must.In(t).Get(s.kvorum(t.Context(), "put", key, "v", "--timeout", patience.String()).Output())))
 		s.Until("the backup and the console to have "+key, func(ctx context.Context) bool {
 			status, _ := s.kvorum(ctx, "snapshot", "status", backup, "-o", "json").Output()
-			return strings.Contains(string(status), `"last_revision":"`+revision+`"`) && strings.Contains(page("https://"+console+"/keys", s.client()), key)
+			return strings.Contains(string(status), `"last_revision":"`+revision+`"`) && strings.Contains(page("https://"+console+"/keys", s.client(t)), key)
 		})
 	}
 	write("under-old-ca")
 
-	s.write(t, "ca.crt", s.read("ca.crt"), next.read("ca.crt"))
+	s.write(t, "ca.crt", s.read(t, "ca.crt"), next.read(t, "ca.crt"))
 	for _, name := range []string{"node.crt", "node.key", "gateway.crt", "gateway.key", "root.crt", "root.key", "ca.crt"} {
-		s.write(t, name, next.read(name))
+		s.write(t, name, next.read(t, name))
 	}
 	for i, l := range s.listeners {
 		if _, err := io.Copy(io.Discard, conns[i]); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("%s keeps a connection of the old CA", l.protocol)
 		}
-		s.connect(t, l, next.client())
+		s.connect(t, l, next.client(t))
 		s.Until(l.protocol+" to refuse the old CA", func(context.Context) bool {
 			_, err := l.dial(t, old)
 			return err != nil
@@ -126,7 +126,7 @@ func TestCARotation(t *testing.T) {
 	}
 	write("under-new-ca")
 	s.Until("the gateway", func(context.Context) bool {
-		return strings.Contains(page("https://"+s.Etcd[0]+"/health", next.client()), `"health":"true"`)
+		return strings.Contains(page("https://"+s.Etcd[0]+"/health", next.client(t)), `"health":"true"`)
 	})
 }
 

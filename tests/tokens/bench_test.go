@@ -26,7 +26,7 @@ func BenchmarkGet(b *testing.B) {
 	c := start(b, 1, a.Entry("a"), "a:web")
 	c.awaitKeys()
 	ctx, token := b.Context(), padded(a, podTokenBytes)
-	must.Get(c.root.ChangeUsers(ctx, harness.User("web", "secret", "shop")...))
+	must.In(b).Get(c.root.ChangeUsers(ctx, harness.User("web", "secret", "shop")...))
 
 	native := func(login nats.Option) func() error {
 		cl := connect.Client(b, c.URLs[0], client.NATS(login))
@@ -35,12 +35,12 @@ func BenchmarkGet(b *testing.B) {
 	compare(b, "native", native(nats.UserInfo("web", "secret")), native(nats.Token(token)))
 	for _, name := range []string{"in-node gateway", "separate gateway"} {
 		etcd := func(token string) func() error {
-			conn := must.Get(grpc.NewClient(c.gateways[name].Target(), grpc.WithTransportCredentials(insecure.NewCredentials())))
+			conn := must.In(b).Get(grpc.NewClient(c.gateways[name].Target(), grpc.WithTransportCredentials(insecure.NewCredentials())))
 			b.Cleanup(func() { _ = conn.Close() })
 			ctx := as(ctx, token)
 			return func() error { return etcdGet(ctx, conn, key) }
 		}
-		login := must.Get(pb.NewAuthClient(c.gateways[name]).Authenticate(ctx, &pb.AuthenticateRequest{Name: "web", Password: "secret"}))
+		login := must.In(b).Get(pb.NewAuthClient(c.gateways[name]).Authenticate(ctx, &pb.AuthenticateRequest{Name: "web", Password: "secret"}))
 		compare(b, name, etcd(login.Token), etcd(token))
 	}
 }

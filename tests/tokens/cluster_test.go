@@ -54,7 +54,7 @@ func start(t testing.TB, nodes int, issuers string, users ...string) *cluster {
 	c.AwaitPut("a put", c.root, key, []byte("value"))
 	harness.Background(t, harness.Command(t, "kvorum-etcd", "--nats", c.URLs[0], "--listen", ports[0], "--secret-file", c.Nodes[0].Flag("--secret-file")))
 	for name, address := range map[string]string{"in-node gateway": c.Etcd[0], "separate gateway": ports[0]} {
-		conn := must.Get(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
+		conn := must.In(t).Get(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
 		t.Cleanup(func() { _ = conn.Close() })
 		c.gateways[name] = conn
 	}

@@ -36,8 +36,8 @@ func TestAccessEndsWithTheToken(t *testing.T) {
 	a := issuertest.Start(t)
 	c := start(t, 1, a.Entry("a"), "a:web")
 	c.awaitKeys()
-	holder := must.Get(c.root.NewSession(waittest.Context(t), client.SessionTTL(time.Hour)))
-	must.Get(client.NewMutex(holder, "/shop/lock").Lock(waittest.Context(t)))
+	holder := must.In(t).Get(c.root.NewSession(waittest.Context(t), client.SessionTTL(time.Hour)))
+	must.In(t).Get(client.NewMutex(holder, "/shop/lock").Lock(waittest.Context(t)))
 
 	accesses := map[string]access{"connection": c.connection, "session token": c.sessionToken, "session": c.session, "kvorum lock": c.lockCommand}
 	for name := range c.gateways {
@@ -118,8 +118,8 @@ func (c *cluster) lockCommand(_ context.Context, token string) func() error {
 
 // sessionToken is what a gateway gets for the token.
 func (c *cluster) sessionToken(ctx context.Context, token string) func() error {
-	secret := string(must.Get(os.ReadFile(c.Nodes[0].Flag("--secret-file"))))
-	gateway := must.Get(client.Connect(ctx, c.URLs[0], client.NATS(nats.Token(api.SecretToken("gateway", secret)))))
+	secret := string(must.In(c.t).Get(os.ReadFile(c.Nodes[0].Flag("--secret-file"))))
+	gateway := must.In(c.t).Get(client.Connect(ctx, c.URLs[0], client.NATS(nats.Token(api.SecretToken("gateway", secret)))))
 	c.t.Cleanup(gateway.Close)
 	session := new(kvpb.LoginResponse)
 	get := func() error { return must.Err(gateway.Get(client.Acting(ctx, session.Token), key)) }
@@ -141,7 +141,7 @@ func wantExpired(err error) error {
 
 func (c *cluster) etcdWatch(gateway string) access {
 	return func(ctx context.Context, token string) func() error {
-		stream := must.Get(pb.NewWatchClient(c.gateways[gateway]).Watch(as(ctx, token)))
+		stream := must.In(c.t).Get(pb.NewWatchClient(c.gateways[gateway]).Watch(as(ctx, token)))
 		_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte(key)}}}) // Recv reports a failure
 		if created, err := stream.Recv(); err != nil || created.Canceled {
 			return nil
@@ -152,7 +152,7 @@ func (c *cluster) etcdWatch(gateway string) access {
 
 func (c *cluster) etcdKeepAlive(gateway string) access {
 	return func(ctx context.Context, token string) func() error {
-		stream := must.Get(pb.NewLeaseClient(c.gateways[gateway]).LeaseKeepAlive(as(ctx, token)))
+		stream := must.In(c.t).Get(pb.NewLeaseClient(c.gateways[gateway]).LeaseKeepAlive(as(ctx, token)))
 		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}) // Recv reports a failure
 		if _, err := stream.Recv(); err != nil {
 			return nil
@@ -178,7 +178,7 @@ func (c *cluster) etcdLock(gateway string) access {
 // clientv3Watch must tell its application of the end, and not reopen the stream for ever.
 func (c *cluster) clientv3Watch(gateway string) access {
 	return func(ctx context.Context, token string) func() error {
-		cl := must.Get(clientv3.New(clientv3.Config{Endpoints: []string{c.gateways[gateway].Target()}, Token: token, Logger: zap.NewNop()}))
+		cl := must.In(c.t).Get(clientv3.New(clientv3.Config{Endpoints: []string{c.gateways[gateway].Target()}, Token: token, Logger: zap.NewNop()}))
 		c.t.Cleanup(func() { _ = cl.Close() })
 		watch := cl.Watch(ctx, key, clientv3.WithCreatedNotify())
 		if first := <-watch; !first.Created || first.Err() != nil {

@@ -32,7 +32,7 @@ func TestKubernetes(t *testing.T) {
 	storage := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: true, OwnUsers: true})
 	address, dir := harness.FreePorts(t, 1)[0], t.TempDir()
 	host, port, _ := net.SplitHostPort(address)
-	signing := must.TempFile(t, "sa.key", pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(must.Get(rsa.GenerateKey(rand.Reader, 2048)))}))
+	signing := must.TempFile(t, "sa.key", pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(must.In(t).Get(rsa.GenerateKey(rand.Reader, 2048)))}))
 	server := harness.Background(t, exec.Command("kube-apiserver", "--etcd-servers", "http://"+storage.Etcd[0], "--cert-dir", dir,
 		"--bind-address", host, "--secure-port", port, "--permit-port-sharing", "--permit-address-sharing", "--advertise-address", "192.0.2.1", "--endpoint-reconciler-type", "none",
 		"--service-cluster-ip-range", "10.96.0.0/24", "--authorization-mode", "RBAC", "--token-auth-file", must.TempFile(t, "users.csv", "admin,admin,1,system:masters\n"),

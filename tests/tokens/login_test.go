@@ -63,11 +63,11 @@ func TestLogin(t *testing.T) {
 		}
 	}
 
-	must.Get(must.Get(jetstream.New(c.root.Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "shop"}))
-	bucket, err := must.Get(jetstream.New(connect.NATS(t, c.URLs[0], nats.Token(token)))).KeyValue(ctx, "shop")
+	must.In(t).Get(must.In(t).Get(jetstream.New(c.root.Conn())).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "shop"}))
+	bucket, err := must.In(t).Get(jetstream.New(connect.NATS(t, c.URLs[0], nats.Token(token)))).KeyValue(ctx, "shop")
 	must.OK(t, err)
-	must.Get(bucket.Put(ctx, "port", []byte("80")))
-	if kv := must.Get(c.root.Get(ctx, "/shop/port")); kv.Author != "a:web" {
+	must.In(t).Get(bucket.Put(ctx, "port", []byte("80")))
+	if kv := must.In(t).Get(c.root.Get(ctx, "/shop/port")); kv.Author != "a:web" {
 		t.Errorf("the author of a put in the KeyValue API is %q", kv.Author)
 	}
 
@@ -90,16 +90,16 @@ func TestLogin(t *testing.T) {
 
 	// Only CONNECT has room for a long token: other lines keep their limit.
 	nc := connect.NATS(t, c.URLs[0], nats.Token(token), nats.NoReconnect())
-	must.Get(nc.SubscribeSync("_INBOX." + strings.Repeat("x", natsbus.MaxControlLineBytes)))
+	must.In(t).Get(nc.SubscribeSync("_INBOX." + strings.Repeat("x", natsbus.MaxControlLineBytes)))
 	if nc.FlushWithContext(ctx) == nil {
 		t.Error("a subject above the limit is accepted")
 	}
 
 	// A new password does not revoke the token, and the token cannot set one.
-	must.Get(c.root.ChangeUsers(ctx, client.SetLogin(&client.Login{Name: "a:web", Password: "first"})))
+	must.In(t).Get(c.root.ChangeUsers(ctx, client.SetLogin(&client.Login{Name: "a:web", Password: "first"})))
 	c.wantAccess(token)
 	c.wantPasswordChange(token, "a:web", rpctypes.ErrGRPCPermissionDenied)
-	must.Get(c.root.ChangeUsers(ctx, client.DeleteUser("a:web")))
+	must.In(t).Get(c.root.ChangeUsers(ctx, client.DeleteUser("a:web")))
 	c.wantRefusal(token, "does not exist")
 
 	// The node follows its file, and its status says which version is in effect.
@@ -116,7 +116,7 @@ func TestLogin(t *testing.T) {
 	}
 
 	// A token with the role root sets passwords. Another cannot, even while only the gateways still accept it.
-	must.Get(c.root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "a:admin"}), client.GrantRole("a:admin", "root")))
+	must.In(t).Get(c.root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "a:admin"}), client.GrantRole("a:admin", "root")))
 	c.wantPasswordChange(a.Token("admin", nil), "a:job", nil)
 	token = a.Token("job", nil)
 	c.wantAccess(token)

@@ -112,10 +112,10 @@ func (p *puts) newFields(leader int, refusal api.Kind) {
 func (p *puts) incr(upgraded bool) {
 	key := p.key("/count")
 	for i, programs := range []string{harness.Bin(), p.released, harness.Bin()} {
-		must.Equal(p.t, must.Get(p.kvorum(programs, "incr", key)), strconv.Itoa(i+1))
+		must.Equal(p.t, must.In(p.t).Get(p.kvorum(programs, "incr", key)), strconv.Itoa(i+1))
 	}
 	for _, value := range []string{"", "1.5", "9223372036854775807"} {
-		must.Get(p.c.Client().Put(waittest.Context(p.t), "/full", []byte(value)))
+		must.In(p.t).Get(p.c.Client().Put(waittest.Context(p.t), "/full", []byte(value)))
 		if out, _ := p.kvorum(harness.Bin(), "incr", "/full"); !strings.Contains(out, "64 bits: put a number") {
 			p.t.Errorf("incr of %q: %s", value, out)
 		}
@@ -140,8 +140,8 @@ func (p *puts) neverExpires(upgraded bool) {
 	put := &kvpb.BucketWriteRequest{Key: []byte(key), Value: []byte("1"), TtlMillis: -1}
 	must.OK(p.t, cl.Call(ctx, api.SubjectBucketWrite, put, new(kvpb.BucketWriteResponse)))
 	p.needsUpgrade(upgraded, "cp", key, key+"-copy")
-	must.Get(cl.Put(ctx, key, []byte("2"), client.KeepLease()))
-	must.Equal(p.t, must.Get(cl.GetAt(ctx, key, client.Moment{})).NeverExpires, upgraded)
+	must.In(p.t).Get(cl.Put(ctx, key, []byte("2"), client.KeepLease()))
+	must.Equal(p.t, must.In(p.t).Get(cl.GetAt(ctx, key, client.Moment{})).NeverExpires, upgraded)
 }
 
 // repeatWithoutUsers repeats a user's put after the last user was deleted.

@@ -23,16 +23,16 @@ func TestLocksAcrossTheUpgrade(t *testing.T) {
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 1})
 	c.AwaitVersion(len(c.Nodes), uint64(capability.LockKinds)-1)
 	ctx, cl := waittest.Context(t), c.Client()
-	session := func() *client.Session { return must.Get(cl.NewSession(ctx, client.SessionTTL(10*time.Minute))) }
+	session := func() *client.Session { return must.In(t).Get(cl.NewSession(ctx, client.SessionTTL(10*time.Minute))) }
 	holder, waiter := client.NewMutex(session(), "/lock"), client.NewMutex(session(), "/lock")
-	first := must.Get(holder.Lock(ctx))
+	first := must.In(t).Get(holder.Lock(ctx))
 	waited := make(chan error, 1)
 	go func() { waited <- must.Err(waiter.Lock(ctx)) }()
 	waittest.Until(t, "the waiter's key", func() bool { return must.Err(cl.Get(ctx, waiter.Key())) == nil })
-	must.Get(client.NewSemaphore(session(), "/slots", 2).Lock(ctx))
+	must.In(t).Get(client.NewSemaphore(session(), "/slots", 2).Lock(ctx))
 
 	upgradeMajority(c)
-	must.Get(client.NewMutex(session(), "/mixed").Lock(ctx))
+	must.In(t).Get(client.NewMutex(session(), "/mixed").Lock(ctx))
 	c.Nodes[2].From(harness.Bin())
 	c.Nodes[2].Start()
 	c.AwaitVersion(len(c.Nodes), roster.Version)
@@ -46,7 +46,7 @@ func TestLocksAcrossTheUpgrade(t *testing.T) {
 	if out, err := lock("/slots"); err == nil || !strings.Contains(out, string(api.KindBadRequest)+`: "/slots" is in use as a semaphore`) {
 		t.Errorf("%v: %s", err, out)
 	}
-	must.Get(lock("--limit=1", "/mixed"))
+	must.In(t).Get(lock("--limit=1", "/mixed"))
 	must.OK(t, holder.Unlock(ctx))
 	must.OK(t, <-waited)
 	must.Equal(t, waiter.Fence(), first+1)

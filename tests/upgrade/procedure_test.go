@@ -36,7 +36,7 @@ func TestBackupsInBothDirections(t *testing.T) {
 				node.Start()
 				cl := c.ClientOf(0)
 				c.AwaitPut("a write after the restore", cl, "/later", []byte(runs))
-				must.Equal(t, string(must.Get(cl.Get(ctx, "/saved")).Value), "kept")
+				must.Equal(t, string(must.In(t).Get(cl.Get(ctx, "/saved")).Value), "kept")
 				node.Kill()
 			}
 		})

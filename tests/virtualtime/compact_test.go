@@ -33,13 +33,13 @@ func TestPhysicalCompactionOutlastsDefaultTimeout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, &server.Options{}, func(t *testing.T, s pipes) {
 				nc, done, ids := connect.NATS(t, url, s.option()), time.Now().Add(5*client.DefaultTimeout), map[string]bool{}
-				must.Get(nc.Subscribe(api.SubjectStatus, func(m *nats.Msg) { _ = m.Respond(must.Get(proto.Marshal(c.status))) }))
-				must.Get(nc.Subscribe(api.SubjectCompact, func(m *nats.Msg) {
+				must.In(t).Get(nc.Subscribe(api.SubjectStatus, func(m *nats.Msg) { _ = m.Respond(must.In(t).Get(proto.Marshal(c.status))) }))
+				must.In(t).Get(nc.Subscribe(api.SubjectCompact, func(m *nats.Msg) {
 					if ids[m.Header.Get(api.HeaderMsgID)] = true; len(ids) > 1 {
 						t.Errorf("the attempts have different message ids: %v", ids)
 					}
 					if time.Now().After(done) {
-						_ = m.Respond(must.Get(proto.Marshal(&kvpb.CompactResponse{Compacted: 7})))
+						_ = m.Respond(must.In(t).Get(proto.Marshal(&kvpb.CompactResponse{Compacted: 7})))
 					}
 				}))
 				must.OK(t, nc.Flush())

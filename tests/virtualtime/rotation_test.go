@@ -44,11 +44,11 @@ func TestWatchWaitsForRotatedCredentials(t *testing.T) {
 			bubble(t, &server.Options{CustomClientAuthentication: &l, AlwaysEnableNonce: true}, func(t *testing.T, s pipes) {
 				written := serveHistory(t, connect.NATS(t, url, s.option()))
 				cl := connect.Client(t, url, client.NATS(s.option(), c.login))
-				w := must.Get(cl.Watch(t.Context(), client.Key("/k"), client.From(2)))
+				w := must.In(t).Get(cl.Watch(t.Context(), client.Key("/k"), client.From(2)))
 				defer w.Close()
 
 				l.refused.Store(true)
-				must.OK(t, s.DisconnectClientByID(must.Get(cl.Conn().GetClientID())))
+				must.OK(t, s.DisconnectClientByID(must.In(t).Get(cl.Conn().GetClientID())))
 				time.Sleep(c.refused)
 				written.Store(true)
 				l.refused.Store(false)
@@ -79,11 +79,11 @@ func TestRefusedLoginEndsAWatchWhileOtherServersAreDown(t *testing.T) {
 	bubble(t, &server.Options{CustomClientAuthentication: &l}, func(t *testing.T, s pipes) {
 		serveHistory(t, connect.NATS(t, url, s.option()))
 		cl := connect.Client(t, url+",nats://127.0.0.1:2,nats://127.0.0.1:3", client.NATS(nats.SetCustomDialer(oneOfThree{s}), nats.Token("token")))
-		w := must.Get(cl.Watch(t.Context(), client.Key("/k"), client.From(2)))
+		w := must.In(t).Get(cl.Watch(t.Context(), client.Key("/k"), client.From(2)))
 		defer w.Close()
 
 		l.refused.Store(true)
-		must.OK(t, s.DisconnectClientByID(must.Get(cl.Conn().GetClientID())))
+		must.OK(t, s.DisconnectClientByID(must.In(t).Get(cl.Conn().GetClientID())))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := w.Next(ctx); !errors.Is(err, client.ErrUnauthenticated) {
@@ -95,7 +95,7 @@ func TestRefusedLoginEndsAWatchWhileOtherServersAreDown(t *testing.T) {
 // serveHistory answers as a fan-out whose only event is revision 2, once that is written.
 func serveHistory(t *testing.T, nc *nats.Conn) (written *atomic.Bool) {
 	written = new(atomic.Bool)
-	must.Get(nc.Subscribe("kv.>", func(m *nats.Msg) {
+	must.In(t).Get(nc.Subscribe("kv.>", func(m *nats.Msg) {
 		if m.Subject != api.SubjectHistory {
 			e := api.Errorf(api.KindUnknownOperation, "only the history is served")
 			m.RespondMsg(&nats.Msg{Header: e.Header(), Data: e.Body()})
@@ -106,7 +106,7 @@ func serveHistory(t *testing.T, nc *nats.Conn) (written *atomic.Bool) {
 			page.Through.Revision = 2
 			page.Events = []*kvpb.Event{{Last: true, Kv: &kvpb.KeyValue{Key: []byte("/k"), ModRevision: 2}}}
 		}
-		m.Respond(must.Get(proto.Marshal(page)))
+		m.Respond(must.In(t).Get(proto.Marshal(page)))
 	}))
 	must.OK(t, nc.Flush())
 	return written

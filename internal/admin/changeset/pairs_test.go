@@ -24,7 +24,7 @@ func fill(t *testing.T, c *client.Client, prefix string, keys int) (revision int
 		for i := first; i < min(first+api.MaxTxnOps, keys); i++ {
 			txn.Then(client.Put(fmt.Sprintf("%s%05d", prefix, i), nil))
 		}
-		revision = must.Get(txn.Commit(t.Context())).Revision
+		revision = must.In(t).Get(txn.Commit(t.Context())).Revision
 	}
 	return revision
 }
@@ -54,18 +54,18 @@ func (h *randomHistory) step() {
 	key, entry := fmt.Sprint("/b-", h.rng.IntN(4)), fmt.Append(nil, "/b/", h.rng.IntN(3))
 	switch h.rng.IntN(20) {
 	case 0:
-		must.Get(h.c.Put(ctx, key, value, client.WithTTL(time.Hour)))
+		must.In(h.t).Get(h.c.Put(ctx, key, value, client.WithTTL(time.Hour)))
 	case 1:
-		must.Get(h.c.Put(ctx, key, value, client.WithLease(h.lease)))
+		must.In(h.t).Get(h.c.Put(ctx, key, value, client.WithLease(h.lease)))
 	case 2:
-		must.Get(h.c.RevokeLease(ctx, h.lease))
-		h.lease = must.Get(h.c.GrantLease(ctx, time.Hour)).ID
+		must.In(h.t).Get(h.c.RevokeLease(ctx, h.lease))
+		h.lease = must.In(h.t).Get(h.c.GrantLease(ctx, time.Hour)).ID
 	case 3:
-		must.Get(h.c.Txn().Then(client.Delete(key), client.Put("/elsewhere", value)).Commit(ctx))
+		must.In(h.t).Get(h.c.Txn().Then(client.Delete(key), client.Put("/elsewhere", value)).Commit(ctx))
 	case 4:
 		fill(h.t, h.c, "/b-many/", 1+h.rng.IntN(12))
 	case 5:
-		must.Get(h.c.DeleteRange(ctx, client.Prefix("/b-")))
+		must.In(h.t).Get(h.c.DeleteRange(ctx, client.Prefix("/b-")))
 	case 6, 7:
 		h.writeEntry(&kvpb.BucketWriteRequest{Key: entry, Value: value, TtlMillis: -h.rng.Int64N(2)})
 	case 8:
@@ -75,21 +75,21 @@ func (h *randomHistory) step() {
 	case 11:
 		must.OK(h.t, h.c.Call(ctx, api.SubjectBucketPurge, &kvpb.BucketPurgeRequest{Bucket: "b"}, &kvpb.BucketPurgeResponse{}))
 	case 12:
-		must.Get(h.c.Purge(ctx, client.Key(key)))
+		must.In(h.t).Get(h.c.Purge(ctx, client.Key(key)))
 	case 13, 14:
 		h.compact()
 	default:
-		must.Get(h.c.Put(ctx, key, value))
+		must.In(h.t).Get(h.c.Put(ctx, key, value))
 	}
-	must.Get(h.c.Put(ctx, "/step", nil))
-	now := must.Get(h.c.Get(ctx, "/step"))
+	must.In(h.t).Get(h.c.Put(ctx, "/step", nil))
+	now := must.In(h.t).Get(h.c.Get(ctx, "/step"))
 	h.moments = append(h.moments, client.Moment{Revision: now.ModRevision}, client.Moment{Time: now.Time})
 }
 
 // compact compacts the history up to a recent step.
 func (h *randomHistory) compact() {
 	if m := h.moment(); m.Revision > h.compacted && m.Revision < 1<<40 {
-		must.Get(h.c.Compact(h.t.Context(), m.Revision, false))
+		must.In(h.t).Get(h.c.Compact(h.t.Context(), m.Revision, false))
 		h.compacted = m.Revision
 	}
 }
@@ -134,7 +134,7 @@ func TestChangedKeysGiveTheResultOfTheListings(t *testing.T) {
 			cluster := kvorumtest.Start(t, kvorumtest.User("reader", "secret", "/b"))
 			h := &randomHistory{t: t, c: cluster.Client(), rng: testseed.New(t)}
 			reader := cluster.Connect(kvorumtest.As("reader", "secret"))
-			h.lease = must.Get(h.c.GrantLease(ctx, time.Hour)).ID
+			h.lease = must.In(t).Get(h.c.GrantLease(ctx, time.Hour)).ID
 			h.setBucket(0, false)
 			if versions > 0 {
 				must.OK(t, h.c.Retain(ctx, "/b", versions, 0))
@@ -167,7 +167,7 @@ func TestDiffShowsAChangedTTLOfABucket(t *testing.T) {
 	h.writeEntry(&kvpb.BucketWriteRequest{Key: []byte("/b/entry")})
 	then := client.Moment{Revision: fill(t, h.c, "/b_", listedKeysMax+1)}
 	h.setBucket(time.Hour, true)
-	must.Get(h.c.Put(t.Context(), "/elsewhere", nil))
+	must.In(t).Get(h.c.Put(t.Context(), "/elsewhere", nil))
 	var ttls []time.Duration
 	for d, err := range Diff(t.Context(), h.c, client.Prefix("/b"), then, client.Moment{}, SkipEphemeral(false, new(int))) {
 		must.OK(t, err)
@@ -182,7 +182,7 @@ func TestOneChangeIsReadWithoutTheOtherKeys(t *testing.T) {
 	must.OK(t, c.Retain(ctx, "/p/", 5, 0))
 	const keys = 2 * listedKeysMax
 	before := fill(t, c, "/p/", keys)
-	change := must.Get(c.Put(ctx, "/p/00007", []byte("new"))).Revision
+	change := must.In(t).Get(c.Put(ctx, "/p/00007", []byte("new"))).Revision
 	check := func(changes iter.Seq2[Change, error]) {
 		t.Helper()
 		received, found := c.Conn().Stats().InBytes, []string(nil)
@@ -196,8 +196,8 @@ func TestOneChangeIsReadWithoutTheOtherKeys(t *testing.T) {
 		}
 	}
 	then, skip := client.Moment{Revision: before}, SkipEphemeral(false, new(int))
-	for _, compacted := range []int64{before, must.Get(c.Put(ctx, "/elsewhere", nil)).Revision} {
-		must.Get(c.Compact(ctx, compacted, false))
+	for _, compacted := range []int64{before, must.In(t).Get(c.Put(ctx, "/elsewhere", nil)).Revision} {
+		must.In(t).Get(c.Compact(ctx, compacted, false))
 		check(Diff(ctx, c, span, then, client.Moment{}, skip))
 		check(Revert(ctx, c, span, change, then, skip, nil))
 		check((&Undo{Span: span, Revision: change, Skipped: new(int)}).Changes(ctx, c))

@@ -69,7 +69,7 @@ func (w *world) write(puts state, deletes ...string) {
 	for _, key := range deletes {
 		txn.Then(client.Delete(key))
 	}
-	w.record(must.Get(txn.Commit(w.t.Context())).Revision, puts, deletes)
+	w.record(must.In(w.t).Get(txn.Commit(w.t.Context())).Revision, puts, deletes)
 }
 
 // fill creates keys in as few transactions as possible.
@@ -85,7 +85,7 @@ func (w *world) fill(prefix string, keys int) {
 
 // deletePrefix deletes any number of keys in one revision.
 func (w *world) deletePrefix(prefix string) {
-	res := must.Get(w.c.Txn().Then(client.DeleteRange(client.Prefix(prefix))).Commit(w.t.Context()))
+	res := must.In(w.t).Get(w.c.Txn().Then(client.DeleteRange(client.Prefix(prefix))).Commit(w.t.Context()))
 	w.record(res.Revision, nil, w.keysBelow(prefix))
 }
 
@@ -96,7 +96,7 @@ func (w *world) keysBelow(prefix string) []string {
 // compact compacts the history up to the newest revision of the model.
 func (w *world) compact() {
 	if newest := w.history[len(w.history)-1].number; newest > w.compacted {
-		must.Get(w.c.Compact(w.t.Context(), newest, false))
+		must.In(w.t).Get(w.c.Compact(w.t.Context(), newest, false))
 		w.compacted = newest
 	}
 }
@@ -133,15 +133,15 @@ func TestMoveThereAndBack(t *testing.T) {
 		w.moveUntilDone("/a/", "/b/")
 		w.moveUntilDone("/b/", "/a/")
 	}
-	must.Get(w.c.Get(t.Context(), "/a/heartbeat"))
-	must.Get(w.c.Get(t.Context(), "/b/heartbeat"))
+	must.In(t).Get(w.c.Get(t.Context(), "/a/heartbeat"))
+	must.In(t).Get(w.c.Get(t.Context(), "/b/heartbeat"))
 }
 
 // moveUntilDone repeats a move that is disturbed and interrupted, and checks all keys after each attempt.
 func (w *world) moveUntilDone(source, target string) {
 	ctx := w.t.Context()
 	for finished := false; !finished; {
-		plan := must.Get(changeset.Transfer{Source: source, Target: target, Prefix: true, Move: true, Force: true}.Plan(ctx, w.c))
+		plan := must.In(w.t).Get(changeset.Transfer{Source: source, Target: target, Prefix: true, Move: true, Force: true}.Plan(ctx, w.c))
 		wait := w.heartbeat(source + "heartbeat")
 		pending := w.keysBelow(source)
 		disturbed := w.disturbMove(source, target)
@@ -337,7 +337,7 @@ func TestUndoChecksAllBatchesFirst(t *testing.T) {
 	must.Equal(t, done, 0)
 
 	undo.Resume = true
-	must.Equal(t, must.Get(changeset.CommitInParts(t.Context(), w.c, undo.Changes(t.Context(), w.c))), keys-1)
+	must.Equal(t, must.In(t).Get(changeset.CommitInParts(t.Context(), w.c, undo.Changes(t.Context(), w.c))), keys-1)
 	w.want = original
 	w.check()
 }
@@ -347,7 +347,7 @@ func TestMoveComparesATargetThatItDoesNotWrite(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.write(state{"/a": "same", "/b": "same"})
-	plan := must.Get(changeset.Transfer{Source: "/a", Target: "/b", Move: true}.Plan(t.Context(), w.c))
+	plan := must.In(t).Get(changeset.Transfer{Source: "/a", Target: "/b", Move: true}.Plan(t.Context(), w.c))
 	w.write(nil, "/b")
 	err := plan.Commit(t.Context(), w.c, false, func(int64, []changeset.Change) error { return nil })
 	must.Equal(t, api.KindOf(err), api.KindCompareFailed)

@@ -37,7 +37,7 @@ func TestStandbyFindings(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		for _, f := range v.Findings {
-			if !hasSection(f.Runbook) {
+			if !hasSection(t, f.Runbook) {
 				t.Errorf("%s: there is no runbook %s", want, f.Runbook)
 			}
 		}

@@ -125,7 +125,7 @@ func TestHeadlines(t *testing.T) {
 		for _, f := range v.Findings {
 			if f.Runbook == "" && !strings.Contains(f.Detail, "`") {
 				t.Errorf("%s: neither a command nor a runbook: %+v", name, f)
-			} else if f.Runbook != "" && !hasSection(f.Runbook) {
+			} else if f.Runbook != "" && !hasSection(t, f.Runbook) {
 				t.Errorf("%s: there is no runbook %s", name, f.Runbook)
 			}
 		}
@@ -142,8 +142,8 @@ func TestSilentMemberThatPeersHear(t *testing.T) {
 	}
 }
 
-func hasSection(runbook string) bool {
+func hasSection(t testing.TB, runbook string) bool {
 	page, anchor, _ := strings.Cut(runbook, "#")
-	text := strings.ToLower(string(must.Get(os.ReadFile("../../../docs/operate/" + page))))
+	text := strings.ToLower(string(must.In(t).Get(os.ReadFile("../../../docs/operate/" + page))))
 	return anchor == "" || strings.Contains(text, "# "+strings.ReplaceAll(anchor, "-", " ")+"\n")
 }

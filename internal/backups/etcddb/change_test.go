@@ -21,7 +21,7 @@ func TestRecordsAreEncodedAsByEtcd(t *testing.T) {
 		must.Equal(t, c.deleted, deleted)
 		must.Equal(t, c.bucketOwned, kv.BucketOwned)
 		must.Equal(t, c.ttlMillis != 0, ownLease != 0)
-		must.DeepEqual(t, c.appendRecord(nil, ownLease), must.Get(proto.Marshal(want)))
+		must.DeepEqual(t, c.appendRecord(nil, ownLease), must.In(t).Get(proto.Marshal(want)))
 	}
 	check(false, 0, &mvccpb.KeyValue{Key: kv.Key, Value: kv.Value, CreateRevision: 2, ModRevision: 300, Version: 4, Lease: -5})
 	kv.TtlMillis, kv.BucketOwned = 9000, true
@@ -43,7 +43,7 @@ func manyKeys(keys int64) *kvpb.BackupPage {
 func TestExportAllocatesLittleForEachKey(t *testing.T) {
 	const keys = 20_000
 	p := manyKeys(keys)
-	n := testing.AllocsPerRun(1, func() { must.Get(write(filepath.Join(t.TempDir(), "db"), p)) })
+	n := testing.AllocsPerRun(1, func() { must.In(t).Get(write(filepath.Join(t.TempDir(), "db"), p)) })
 	if n > 7*keys {
 		t.Errorf("%v allocations for %d keys", n, keys)
 	}

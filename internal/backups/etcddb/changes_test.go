@@ -119,12 +119,12 @@ func TestExportFinishesRemovalsOfTheJournal(t *testing.T) {
 			for _, text := range c.journal {
 				var step command.Command
 				must.OK(t, prototext.Unmarshal([]byte(text), &step))
-				pages = append(pages, &kvpb.BackupPage{Revision: 6, Entry: &kvpb.JournalEntry{Revision: 6, Command: must.Get(proto.Marshal(&step))}})
+				pages = append(pages, &kvpb.BackupPage{Revision: 6, Entry: &kvpb.JournalEntry{Revision: 6, Command: must.In(t).Get(proto.Marshal(&step))}})
 			}
 			path := filepath.Join(t.TempDir(), "x.db")
-			must.Get(write(path, append(pages, parsePage(t, laterPut))...))
+			must.In(t).Get(write(path, append(pages, parsePage(t, laterPut))...))
 			var keys []string
-			for _, kv := range must.Get(read(t, path)).Kvs {
+			for _, kv := range must.In(t).Get(read(t, path)).Kvs {
 				keys = append(keys, string(kv.Key))
 			}
 			must.DeepEqual(t, keys, c.keys)

@@ -10,7 +10,7 @@ import (
 )
 
 func temporary(t *testing.T) *File {
-	f := must.Get(Temporary(t.TempDir()))
+	f := must.In(t).Get(Temporary(t.TempDir()))
 	t.Cleanup(f.Abandon)
 	return f
 }
@@ -33,7 +33,7 @@ func TestAddEncodedIsLikeAdd(t *testing.T) {
 		decoded, encoded := temporary(t), temporary(t)
 		for _, p := range pages {
 			must.OK(t, decoded.Add(p))
-			must.OK(t, encoded.AddEncoded(must.Get(proto.Marshal(p))))
+			must.OK(t, encoded.AddEncoded(must.In(t).Get(proto.Marshal(p))))
 		}
 		must.DeepEqual(t, changesOf(t, encoded), changesOf(t, decoded))
 		must.Equal(t, encoded.revision, decoded.revision)
@@ -43,7 +43,7 @@ func TestAddEncodedIsLikeAdd(t *testing.T) {
 
 func TestAddEncodedAllocatesNothingForEachKey(t *testing.T) {
 	const keys = 10_000
-	f, page := temporary(t), must.Get(proto.Marshal(manyKeys(keys)))
+	f, page := temporary(t), must.In(t).Get(proto.Marshal(manyKeys(keys)))
 	if n := testing.AllocsPerRun(1, func() { must.OK(t, f.AddEncoded(page)) }); n > keys/100 {
 		t.Errorf("%v allocations for %d keys", n, keys)
 	}

@@ -192,8 +192,8 @@ func edit(t testing.TB, fn func(tx *bbolt.Tx) error) (path string, db *bbolt.DB)
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "db")
 	must.OK(t, must.Err(write(path, &kvpb.BackupPage{Revision: 5})))
-	must.OK(t, os.Truncate(path, must.Get(os.Stat(path)).Size()-32))
-	db = must.Get(bbolt.Open(path, 0o600, nil))
+	must.OK(t, os.Truncate(path, must.In(t).Get(os.Stat(path)).Size()-32))
+	db = must.In(t).Get(bbolt.Open(path, 0o600, nil))
 	must.OK(t, db.Update(fn))
 	return path, db
 }

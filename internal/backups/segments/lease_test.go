@@ -28,8 +28,8 @@ func (bucket) Release()                                      {}
 // writeToBucket returns a writer that has saved the revisions 10 and 11.
 func writeToBucket(t *testing.T) (bucket, *Writer) {
 	b := bucket{objstore.Dir(t.TempDir())}
-	w := must.Get(OpenWriter(t.Context(), b, options(nil)))
-	check(addChain(w, 10, 11))
+	w := must.In(t).Get(OpenWriter(t.Context(), b, options(nil)))
+	must.OK(t, addChain(t, w, 10, 11))
 	return b, w
 }
 
@@ -51,7 +51,7 @@ func TestRunningWriterStays(t *testing.T) {
 		refused := make(chan error, 1)
 		go func() { refused <- must.Err(OpenWriter(t.Context(), b, options(nil))) }()
 		time.Sleep(busy.Every)
-		check(errors.Join(busy.Append(put(12)), busy.Sync()))
+		must.OK(t, errors.Join(busy.Append(put(12)), busy.Sync()))
 		if err := <-refused; !errors.Is(err, objstore.ErrLocked) {
 			t.Errorf("the second writer: %v", err)
 		}
@@ -63,14 +63,14 @@ func TestWaitingWriterTakesOver(t *testing.T) {
 		b, old := writeToBucket(t)
 		go func() {
 			time.Sleep(old.Every)
-			check(errors.Join(old.Append(put(12)), old.Flush()))
+			must.OK(t, errors.Join(old.Append(put(12)), old.Flush()))
 			time.Sleep(closeTimeout / 2)
-			check(errors.Join(old.Append(put(13)), old.Close()))
+			must.OK(t, errors.Join(old.Append(put(13)), old.Close()))
 		}()
 		next, err := OpenWriter(t.Context(), b, options(nil))
 		must.OK(t, err)
-		check(errors.Join(next.Append(put(14)), next.Close()))
-		if got := restore(b, backup.Until{}); got != "[10 11 12 13 13 14 14]" {
+		must.OK(t, errors.Join(next.Append(put(14)), next.Close()))
+		if got := restore(t, b, backup.Until{}); got != "[10 11 12 13 13 14 14]" {
 			t.Errorf("restored %s", got)
 		}
 	})
@@ -80,7 +80,7 @@ func TestWriterWithALongIntervalStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, o := bucket{objstore.Dir(t.TempDir())}, options(nil)
 		o.Every = time.Hour
-		check(addChain(must.Get(OpenWriter(t.Context(), b, o)), 10, 11))
+		must.OK(t, addChain(t, must.In(t).Get(OpenWriter(t.Context(), b, o)), 10, 11))
 		wantRefused(t, b)
 	})
 }
@@ -88,13 +88,13 @@ func TestWriterWithALongIntervalStays(t *testing.T) {
 func TestWriterStaysDuringASlowBase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, w := writeToBucket(t)
-		base := must.Get(w.NewBase())
+		base := must.In(t).Get(w.NewBase())
 		defer base.Abandon()
 		wantRefused(t, b)
-		check(errors.Join(base.AddEncoded(must.Get(proto.Marshal(mark(11)))), base.Finish(), addChain(w, 20, 21)))
+		must.OK(t, errors.Join(base.AddEncoded(must.In(t).Get(proto.Marshal(mark(11)))), base.Finish(), addChain(t, w, 20, 21)))
 		prune(w, 1)
-		if leases := must.Get(scan(b)).leases; len(leases) > 0 || ranges(b) != "20-21" {
-			t.Errorf("pruning has left %s, and the leases %v", ranges(b), leases)
+		if leases := must.In(t).Get(scan(t, b)).leases; len(leases) > 0 || ranges(t, b) != "20-21" {
+			t.Errorf("pruning has left %s, and the leases %v", ranges(t, b), leases)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestExtendedLeaseEnds(t *testing.T) {
 		crashed.stopExtending()
 		o, waited := options(nil), time.Duration(0)
 		o.Progress = func() { waited += leasePollEvery }
-		must.Get(OpenWriter(t.Context(), b, o))
+		must.In(t).Get(OpenWriter(t.Context(), b, o))
 		if waited == 0 || waited > leaseWaitMax {
 			t.Errorf("the successor waited %v", waited)
 		}
@@ -130,10 +130,10 @@ func (c coldBases) Open(ctx context.Context, name string) (io.ReadCloser, error)
 func TestArchivedBaseStartsANewOne(t *testing.T) {
 	for err, want := range map[error]bool{objstore.ErrUnreadable: true, errors.Join(objstore.ErrUnreadable, fs.ErrPermission): false} {
 		synctest.Test(t, func(t *testing.T) {
-			w := must.Get(OpenWriter(t.Context(), coldBases{bucket{objstore.Dir(t.TempDir())}, err}, options(nil)))
-			check(addChain(w, 10, 11))
+			w := must.In(t).Get(OpenWriter(t.Context(), coldBases{bucket{objstore.Dir(t.TempDir())}, err}, options(nil)))
+			must.OK(t, addChain(t, w, 10, 11))
 			time.Sleep(checkEvery)
-			check(errors.Join(w.Append(put(12)), w.Sync()))
+			must.OK(t, errors.Join(w.Append(put(12)), w.Sync()))
 			if w.NeedsBase() != want {
 				t.Errorf("%v: NeedsBase is %v", err, w.NeedsBase())
 			}
@@ -147,14 +147,14 @@ func TestSuccessorWaitsOnlyAfterACrash(t *testing.T) {
 			b, first := writeToBucket(t)
 			first.stopExtending()
 			if stopped {
-				check(first.Close())
+				must.OK(t, first.Close())
 			}
 			began := time.Now()
-			next := must.Get(OpenWriter(t.Context(), b, options(nil)))
+			next := must.In(t).Get(OpenWriter(t.Context(), b, options(nil)))
 			waited := time.Since(began)
-			check(errors.Join(next.Append(put(12)), next.Close()))
-			if waited != want || ranges(b) != "10-12" {
-				t.Errorf("stopped: %v; the successor waited %v, and the backup has %s", stopped, waited, ranges(b))
+			must.OK(t, errors.Join(next.Append(put(12)), next.Close()))
+			if waited != want || ranges(t, b) != "10-12" {
+				t.Errorf("stopped: %v; the successor waited %v, and the backup has %s", stopped, waited, ranges(t, b))
 			}
 		})
 	}
@@ -164,14 +164,14 @@ func TestSuccessorWaitsOnlyAfterACrash(t *testing.T) {
 func TestPausedWriterNoticesItsSuccessor(t *testing.T) {
 	for name, takeOver := range map[string]func(*testing.T, bucket){
 		"pruned": func(t *testing.T, b bucket) {
-			next := must.Get(OpenWriter(t.Context(), b, options(nil)))
-			check(errors.Join(next.Append(put(12)), addChain(next, 20, 21)))
+			next := must.In(t).Get(OpenWriter(t.Context(), b, options(nil)))
+			must.OK(t, errors.Join(next.Append(put(12)), addChain(t, next, 20, 21)))
 			prune(next, 1)
 		},
 		"overwritten": func(t *testing.T, b bucket) {
-			check(os.Remove(b.Path(segmentName(2))))
-			next := must.Get(OpenWriter(t.Context(), b, options(nil)))
-			check(errors.Join(next.Append(mark(10)), next.Flush()))
+			must.OK(t, os.Remove(b.Path(segmentName(2))))
+			next := must.In(t).Get(OpenWriter(t.Context(), b, options(nil)))
+			must.OK(t, errors.Join(next.Append(mark(10)), next.Flush()))
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -188,35 +188,35 @@ func TestPausedWriterNoticesItsSuccessor(t *testing.T) {
 
 func TestDeletedSegmentStartsANewBase(t *testing.T) {
 	b, w := writeToBucket(t)
-	check(errors.Join(os.Remove(b.Path(segmentName(2))), w.Append(put(12)), w.Flush()))
+	must.OK(t, errors.Join(os.Remove(b.Path(segmentName(2))), w.Append(put(12)), w.Flush()))
 	lost := w.NeedsBase()
-	check(addChain(w, 12, 13))
-	if !lost || w.NeedsBase() || restore(b, backup.Until{}) != "[12 13]" {
-		t.Errorf("NeedsBase is %v, then %v; %s", lost, w.NeedsBase(), restore(b, backup.Until{}))
+	must.OK(t, addChain(t, w, 12, 13))
+	if !lost || w.NeedsBase() || restore(t, b, backup.Until{}) != "[12 13]" {
+		t.Errorf("NeedsBase is %v, then %v; %s", lost, w.NeedsBase(), restore(t, b, backup.Until{}))
 	}
 }
 
 func TestPruneWithinARetentionPeriod(t *testing.T) {
 	dir := twoChains(t, nil)
-	w := must.Get(OpenWriter(t.Context(), faulty{dir, func(name string, do func() error) error {
+	w := must.In(t).Get(OpenWriter(t.Context(), faulty{dir, func(name string, do func() error) error {
 		number, _ := parseName(name)
 		if number >= 5 && must.Err(os.Stat(dir.Path(name))) == nil {
 			return fs.ErrPermission
 		}
 		return do()
 	}}, options(nil)))
-	check(addChain(w, 30, 31))
-	if prune(w, 1) != 1 || ranges(dir) != "20-23 30-31" || must.Get(scan(dir)).segments[0] != 5 {
-		t.Errorf("left: %s, with the segments %v", ranges(dir), must.Get(scan(dir)).segments)
+	must.OK(t, addChain(t, w, 30, 31))
+	if prune(w, 1) != 1 || ranges(t, dir) != "20-23 30-31" || must.In(t).Get(scan(t, dir)).segments[0] != 5 {
+		t.Errorf("left: %s, with the segments %v", ranges(t, dir), must.In(t).Get(scan(t, dir)).segments)
 	}
 }
 
 func TestPlaintextInAnEncryptedChain(t *testing.T) {
 	dir := twoChains(t, recipients)
-	w := must.Get(OpenWriter(t.Context(), dir, options(recipients)))
+	w := must.In(t).Get(OpenWriter(t.Context(), dir, options(recipients)))
 	w.Recipients = nil
-	check(errors.Join(w.Append(put(24)), w.Close()))
-	if got := restore(dir, backup.Until{}); !strings.Contains(got, "not encrypted") {
+	must.OK(t, errors.Join(w.Append(put(24)), w.Close()))
+	if got := restore(t, dir, backup.Until{}); !strings.Contains(got, "not encrypted") {
 		t.Errorf("restored %s", got)
 	}
 }

@@ -25,31 +25,31 @@ func addRevisions(w *Writer, last int64) (err error) {
 func TestSavedRevisionSurvivesEveryStepOfAnOverlap(t *testing.T) {
 	for steps, crashed := 0, true; crashed; steps++ {
 		dir, left := twoChains(t, nil), steps
-		w := must.Get(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
+		w := must.In(t).Get(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
 			if left--; left < 0 {
 				return errors.New("crash")
 			}
 			return do()
 		}}, options(nil)))
-		b := must.Get(w.NewBackgroundBase(t.Context()))
-		check(b.AddEncoded(must.Get(proto.Marshal(mark(23)))))
+		b := must.In(t).Get(w.NewBackgroundBase(t.Context()))
+		must.OK(t, b.AddEncoded(must.In(t).Get(proto.Marshal(mark(23)))))
 		err := addRevisions(w, 25)
 		saved := w.Saved().Revision
 		crashed = err != nil || b.Finish() != nil || w.SwitchChain() != nil || addRevisions(w, 25) != nil
 		b.Abandon()
 
-		next := must.Get(OpenWriter(t.Context(), dir, options(nil)))
+		next := must.In(t).Get(OpenWriter(t.Context(), dir, options(nil)))
 		prune(next, 1)
 		for _, until := range []backup.Until{{}, {Revision: saved}, {Time: time.Unix(saved, 0)}} {
-			got := restore(dir, until)
-			if !strings.HasSuffix(got, fmt.Sprint(saved, "]")) || w.Saved().Revision != saved || strings.Contains(ranges(dir), "damaged") {
-				t.Fatalf("after %d steps, revision %d was saved; until %v: %s, listed as %s", steps, saved, until, got, ranges(dir))
+			got := restore(t, dir, until)
+			if !strings.HasSuffix(got, fmt.Sprint(saved, "]")) || w.Saved().Revision != saved || strings.Contains(ranges(t, dir), "damaged") {
+				t.Fatalf("after %d steps, revision %d was saved; until %v: %s, listed as %s", steps, saved, until, got, ranges(t, dir))
 			}
 		}
-		check(addRevisions(next, 26))
+		must.OK(t, addRevisions(next, 26))
 		prune(next, 1)
-		check(next.Close())
-		if got := ranges(dir); got != "23-26" && (!crashed || got != "20-26") {
+		must.OK(t, next.Close())
+		if got := ranges(t, dir); got != "23-26" && (!crashed || got != "20-26") {
 			t.Fatalf("after %d steps and a restart: %s", steps, got)
 		}
 	}
@@ -57,20 +57,20 @@ func TestSavedRevisionSurvivesEveryStepOfAnOverlap(t *testing.T) {
 
 func TestSpareNumbersAdaptToSlowBases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := must.Get(OpenWriter(t.Context(), twoChains(t, nil), options(nil)))
+		w := must.In(t).Get(OpenWriter(t.Context(), twoChains(t, nil), options(nil)))
 		defer w.Close()
 		// mostUnsaved uploads a base for five minutes, with a revision every second.
 		mostUnsaved := func() (most int64) {
-			b := must.Get(w.NewBackgroundBase(t.Context()))
+			b := must.In(t).Get(w.NewBackgroundBase(t.Context()))
 			defer b.Abandon()
-			check(b.AddEncoded(must.Get(proto.Marshal(w.Last()))))
+			must.OK(t, b.AddEncoded(must.In(t).Get(proto.Marshal(w.Last()))))
 			prune(w, 1) // which must not abort the upload
 			for range 300 {
 				time.Sleep(time.Second)
-				check(errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
+				must.OK(t, errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
 				most = max(most, w.Last().Revision-w.saved.Revision)
 			}
-			check(errors.Join(b.Finish(), w.SwitchChain()))
+			must.OK(t, errors.Join(b.Finish(), w.SwitchChain()))
 			return most
 		}
 		if first, second := mostUnsaved(), mostUnsaved(); first > 100 || second > 10 {
@@ -81,25 +81,25 @@ func TestSpareNumbersAdaptToSlowBases(t *testing.T) {
 
 func TestFullChainIsSavedAtTheStop(t *testing.T) {
 	dir := twoChains(t, nil)
-	w := must.Get(OpenWriter(t.Context(), dir, options(nil)))
-	defer must.Get(w.NewBackgroundBase(t.Context())).Abandon()
-	check(addRevisions(w, 50))
-	if !w.Full() || w.Saved().Revision != 23+spareMin || w.Close() != nil || ranges(dir) != "10-13 20-50" {
-		t.Errorf("the backup has %s", ranges(dir))
+	w := must.In(t).Get(OpenWriter(t.Context(), dir, options(nil)))
+	defer must.In(t).Get(w.NewBackgroundBase(t.Context())).Abandon()
+	must.OK(t, addRevisions(w, 50))
+	if !w.Full() || w.Saved().Revision != 23+spareMin || w.Close() != nil || ranges(t, dir) != "10-13 20-50" {
+		t.Errorf("the backup has %s", ranges(t, dir))
 	}
 }
 
 func TestNewChainIsSavedOnceItHasCaughtUp(t *testing.T) {
 	dir, o := twoChains(t, nil), options(nil)
 	o.Every = time.Hour
-	w := must.Get(OpenWriter(t.Context(), dir, o))
+	w := must.In(t).Get(OpenWriter(t.Context(), dir, o))
 	defer w.Close()
-	b := must.Get(w.NewBackgroundBase(t.Context()))
+	b := must.In(t).Get(w.NewBackgroundBase(t.Context()))
 	defer b.Abandon()
-	check(errors.Join(b.AddEncoded(must.Get(proto.Marshal(mark(23)))), addRevisions(w, 25), b.Finish(), w.SwitchChain()))
+	must.OK(t, errors.Join(b.AddEncoded(must.In(t).Get(proto.Marshal(mark(23)))), addRevisions(w, 25), b.Finish(), w.SwitchChain()))
 	for _, want := range []string{"23-23", "23-25", "23-25"} {
-		check(errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
-		if got := ranges(dir); !strings.HasSuffix(got, want) {
+		must.OK(t, errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
+		if got := ranges(t, dir); !strings.HasSuffix(got, want) {
 			t.Errorf("after revision %d, the backup has %s, want %s at its end", w.Last().Revision, got, want)
 		}
 	}

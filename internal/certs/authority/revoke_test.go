@@ -16,20 +16,20 @@ import (
 
 func issueUser(t *testing.T, a *Authority, name string) (path string, c *x509.Certificate) {
 	t.Helper()
-	path = must.Get(a.Issue(Request{Kind: certs.User, Name: name}, true)).Cert
+	path = must.In(t).Get(a.Issue(Request{Kind: certs.User, Name: name}, true)).Cert
 	return path, read(t, path)
 }
 
 // listed returns which of the certificates the folder's list revokes, as a service would load it.
 func listed(t *testing.T, a *Authority, all ...*x509.Certificate) (revoked []bool) {
 	t.Helper()
-	files := must.Get(a.Issue(Request{Kind: certs.Node, Name: "node"}, true))
+	files := must.In(t).Get(a.Issue(Request{Kind: certs.Node, Name: "node"}, true))
 	files.CRL = filepath.Join(a.dir, crlName)
 	if warning, err := files.Check(); warning != "" || err != nil {
 		t.Fatal(warning, err)
 	}
 	for _, c := range all {
-		revoked = append(revoked, isListed(c, must.Get(certs.ReadCRL(files.CRL))))
+		revoked = append(revoked, isListed(c, must.In(t).Get(certs.ReadCRL(files.CRL))))
 	}
 	return revoked
 }
@@ -39,9 +39,9 @@ func TestRevokeIncludesReplacedCertificates(t *testing.T) {
 	a := create(t)
 	path, first := issueUser(t, a, "alice")
 	_, bob := issueUser(t, a, "bob")
-	must.Get(a.Renew(true, Life))
+	must.In(t).Get(a.Renew(true, Life))
 	renewed := read(t, path)
-	leaked := must.TempFile(t, "leaked.crt", string(must.Get(os.ReadFile(path))))
+	leaked := must.TempFile(t, "leaked.crt", string(must.In(t).Get(os.ReadFile(path))))
 	_, reissued := issueUser(t, a, "alice")
 
 	for _, step := range []struct {
@@ -130,13 +130,13 @@ func TestRevokeNoticesALostList(t *testing.T) {
 	}
 	must.OK(t, a.ReadRevocations(atNode))
 	must.OK(t, revoke("bob"))
-	list := must.Get(certs.ReadCRL(path))[0]
+	list := must.In(t).Get(certs.ReadCRL(path))[0]
 	if got := listed(t, a, alice, bob); slices.Contains(got, false) || list.Number.Int64() != 3 {
 		t.Errorf("list %d revokes %v", list.Number, got)
 	}
 	if at := list.RevokedCertificateEntries[1].RevocationTime; at.After(list.ThisUpdate) || at.Before(bob.NotBefore.Add(backdate)) {
 		t.Errorf("a list of %v has a revocation of %v", list.ThisUpdate, at)
 	}
-	a = must.Get(Create(a.dir, true))
+	a = must.In(t).Get(Create(a.dir, true))
 	must.OK(t, revoke()) // a new CA has lost nothing
 }

@@ -17,9 +17,9 @@ import (
 func TestRevokedIsNotRenewed(t *testing.T) {
 	for _, name := range []string{"ca.crl", "crl.pem", "elsewhere"} {
 		a := create(t)
-		kept, revoked := must.Get(a.Issue(Request{Kind: certs.User, Name: "kept"}, false)), must.Get(a.Issue(Request{Kind: certs.User, Name: "revoked"}, false))
+		kept, revoked := must.In(t).Get(a.Issue(Request{Kind: certs.User, Name: "kept"}, false)), must.In(t).Get(a.Issue(Request{Kind: certs.User, Name: "revoked"}, false))
 		before := read(t, revoked.Cert)
-		list := must.Get(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+		list := must.In(t).Get(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
 			Number: big.NewInt(1), RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: before.SerialNumber, RevocationTime: time.Now()}},
 		}, a.cert, a.key))
 		path := must.WriteFile(t, filepath.Join(a.dir, name), list)

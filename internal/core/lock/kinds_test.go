@@ -16,7 +16,7 @@ import (
 
 func (l *leader) run(c *command.Command) {
 	l.Helper()
-	if res := l.apply(must.Get(command.Encode(c, "", ""))); res.Err != nil {
+	if res := l.apply(must.In(l).Get(command.Encode(c, "", ""))); res.Err != nil {
 		l.Fatal(res.Err)
 	}
 }
@@ -26,7 +26,7 @@ func (l *leader) raiseTo(c capability.Capability, offset int) {
 	l.Helper()
 	ready := &command.Roster{Members: []*command.Member{{Id: 1}}, Voters: []uint64{1}}
 	for r := l.machine.Published().Roster; int(r.GetVersion()) < int(c)+offset; r = l.machine.Published().Roster {
-		l.run(&command.Command{Op: &command.Command_Change{Change: must.Get(roster.NextVersion(r, ready))}})
+		l.run(&command.Command{Op: &command.Command_Change{Change: must.In(l).Get(roster.NextVersion(r, ready))}})
 	}
 }
 
@@ -42,7 +42,7 @@ func (l *leader) put(key string, lease int64) {
 
 // join returns the error of a request for the lock "job" with an existing lease.
 func (l *leader) join(msgID string, lease int64) error {
-	c := must.Get(lock.NewClaim(&kvpb.LockRequest{Name: []byte("job"), Lease: lease}, msgID, "", "", l.machine.Published().Roster))
+	c := must.In(l).Get(lock.NewClaim(&kvpb.LockRequest{Name: []byte("job"), Lease: lease}, msgID, "", "", l.machine.Published().Roster))
 	return c.Applied(l.apply(c.Command()))
 }
 

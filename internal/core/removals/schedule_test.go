@@ -26,11 +26,11 @@ type leader struct {
 // newLeader creates buckets with the keys 0 to 9.
 func newLeader(t *testing.T, buckets ...string) *leader {
 	t.Helper()
-	l := &leader{t: t, machine: must.Get(mvcc.Open(memstore.New(nil).State(), 0))}
+	l := &leader{t: t, machine: must.In(t).Get(mvcc.Open(memstore.New(nil).State(), 0))}
 	l.machine.ScaleBucketSteps(1)
 	l.run(`change {found {version: 1 members {id: 1 name: "a"} voters: 1}}`)
 	for r := l.machine.Published().Roster; r.Version < roster.Version; r = l.machine.Published().Roster {
-		must.OK(t, l.apply(&command.Command{Op: &command.Command_Change{Change: must.Get(roster.NextVersion(r, r))}}))
+		must.OK(t, l.apply(&command.Command{Op: &command.Command_Change{Change: must.In(t).Get(roster.NextVersion(r, r))}}))
 	}
 	for _, name := range buckets {
 		l.run(`bucket_set {name: %q settings {}}`, name)
@@ -43,7 +43,7 @@ func newLeader(t *testing.T, buckets ...string) *leader {
 
 func (l *leader) apply(c *command.Command) error {
 	entry := mvcc.Entry{Index: l.machine.Published().Index + 1, Term: 1, Time: 1e18, Commands: []*command.Command{c}}
-	if err := must.Get(l.machine.Apply([]mvcc.Entry{entry})).Results[0][0].Err; err != nil {
+	if err := must.In(l.t).Get(l.machine.Apply([]mvcc.Entry{entry})).Results[0][0].Err; err != nil {
 		return err
 	}
 	return nil

@@ -54,7 +54,7 @@ func TestRaftLeavesPiggybackFieldsEmpty(t *testing.T) {
 		logs[id] = raft.NewMemoryStorage()
 		first := &raftpb.SnapshotMetadata{ConfState: &raftpb.ConfState{Voters: voters}, Index: proto.Uint64(1), Term: proto.Uint64(1)}
 		must.OK(t, logs[id].ApplySnapshot(&raftpb.Snapshot{Metadata: first}))
-		nodes[id] = must.Get(raft.NewRawNode(&raft.Config{
+		nodes[id] = must.In(t).Get(raft.NewRawNode(&raft.Config{
 			ID: id, Storage: logs[id], ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 8, MaxSizePerMsg: 1 << 20, PreVote: true, CheckQuorum: true,
 			Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 		}))
@@ -93,7 +93,7 @@ func TestRaftLeavesPiggybackFieldsEmpty(t *testing.T) {
 // TestRaftVersion fails after an upgrade of raft, which may use a field in cases that the test above does not reach.
 func TestRaftVersion(t *testing.T) {
 	const reviewed = "v3.7.0"
-	out := must.Get(exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Version}}", "go.etcd.io/raft/v3").Output())
+	out := must.In(t).Get(exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Version}}", "go.etcd.io/raft/v3").Output())
 	if got := strings.TrimSpace(string(out)); got != reviewed {
 		t.Fatalf("the build uses raft %s, but the table in piggyback.go was reviewed for %s: follow its comment", got, reviewed)
 	}

@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -39,14 +40,14 @@ func TestErrorsNameTheLine(t *testing.T) {
 
 func TestJSONErrorsPointAtTheMistake(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"a": x}`:             "line 1, column 7: invalid character 'x'",
-		`{"é": “b”}`:           "line 1, column 7: invalid character '“'",
-		`["\u12zz"]`:           "line 1, column 3: invalid escape sequence",
-		"[\"\\u1\n\n\n\"]":    "line 1, column 3: invalid escape sequence",
-		"{}\n {}":              "line 2, column 2: invalid character '{'",
-		"{\n":                  "line 1, column 2: unexpected end of JSON input",
-		`["é`:                  "line 1, column 3: unexpected end of JSON input",
-		`{"a": 1, "a": 2}`:     "",
+		`{"a": x}`:          "line 1, column 7: invalid character 'x'",
+		`{"é": “b”}`:        "line 1, column 7: invalid character '“'",
+		`["\u12zz"]`:        "line 1, column 3: invalid escape sequence",
+		"[\"\\u1\n\n\n\"]":  "line 1, column 3: invalid escape sequence",
+		"{}\n {}":           "line 2, column 2: invalid character '{'",
+		"{\n":               "line 1, column 2: unexpected end of JSON input",
+		`["é`:               "line 1, column 3: unexpected end of JSON input",
+		`{"a": 1, "a": 2}`:  "",
 		"[\"\xff\\ud800\"]": "",
 	} {
 		if err := Check(JSON, []byte(text)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -142,6 +143,9 @@ func FuzzSyntax(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
+		if err := Check(JSON, []byte(text)); (err == nil) != json.Valid([]byte(text)) {
+			t.Errorf("%q: got %v, but json.Valid disagrees", text, err)
+		}
 		for _, format := range []Format{Text, JSON, YAML, TOML} {
 			var joined strings.Builder
 			for _, line := range Highlight(format, text) {

@@ -79,10 +79,10 @@ func TestStream(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 			defer cancel()
-			nc := must.Get(nats.Connect(url))
+			nc := must.In(t).Get(nats.Connect(url))
 			defer nc.Close()
 			var streams atomic.Int64
-			must.Get(nc.Subscribe(name, func(m *nats.Msg) {
+			must.In(t).Get(nc.Subscribe(name, func(m *nats.Msg) {
 				streams.Add(1)
 				c.node.serve(m)
 			}))
@@ -95,7 +95,7 @@ func TestStream(t *testing.T) {
 				if after == c.reset {
 					r.Reset()
 				}
-				reply, err := r.Poll(ctx, &nats.Msg{Subject: name, Header: nats.Header{}, Data: must.Get(proto.Marshal(poll))})
+				reply, err := r.Poll(ctx, &nats.Msg{Subject: name, Header: nats.Header{}, Data: must.In(t).Get(proto.Marshal(poll))})
 				must.OK(t, err)
 				if string(reply.Data) != strconv.FormatInt(after+1, 10) {
 					t.Fatalf("revision %s follows %d", reply.Data, after)
@@ -110,7 +110,7 @@ func TestStream(t *testing.T) {
 }
 
 func TestNoLeader(t *testing.T) {
-	r := feedstream.Receiver{Conn: must.Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))}
+	r := feedstream.Receiver{Conn: must.In(t).Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))}
 	defer r.Conn.Close()
 	if _, err := r.Poll(t.Context(), nats.NewMsg("feed")); !errors.Is(err, nats.ErrNoResponders) {
 		t.Errorf("got %v", err)

@@ -16,7 +16,7 @@ func TestDecodeKeyValue(t *testing.T) {
 	}
 	must.Equal(t, want.ProtoReflect().Descriptor().Fields().Len(), 13) // add a new field above, and to DecodeKeyValue
 	var got kvpb.KeyValue
-	must.OK(t, DecodeKeyValue(must.Get(proto.Marshal(want)), &got))
+	must.OK(t, DecodeKeyValue(must.In(t).Get(proto.Marshal(want)), &got))
 	want.Author, want.Note = "", ""
 	must.Equal(t, proto.Equal(&got, want), true)
 

@@ -15,9 +15,9 @@ import (
 
 // newCreds returns the text of a credentials file, and its JWT and key.
 func newCreds() (text, token string, user nkeys.KeyPair) {
-	user = must.Get(nkeys.CreateUser())
-	token = must.Get(jwt.NewUserClaims(must.Get(user.PublicKey())).Encode(must.Get(nkeys.CreateAccount())))
-	return string(must.Get(jwt.FormatUserConfig(token, must.Get(user.Seed())))), token, user
+	user = must.OrPanic(nkeys.CreateUser())
+	token = must.OrPanic(jwt.NewUserClaims(must.OrPanic(user.PublicKey())).Encode(must.OrPanic(nkeys.CreateAccount())))
+	return string(must.OrPanic(jwt.FormatUserConfig(token, must.OrPanic(user.Seed())))), token, user
 }
 
 func TestCredsInEveryEncodingAndAfterRotation(t *testing.T) {
@@ -28,7 +28,7 @@ func TestCredsInEveryEncodingAndAfterRotation(t *testing.T) {
 		"CRLF":  func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
 		"BOM":   func(s string) string { return "\ufeff" + s },
 		"UTF-16": func(s string) string {
-			return must.Get(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(s))
+			return must.In(t).Get(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(s))
 		},
 	} {
 		text, token, user := newCreds()
@@ -38,10 +38,10 @@ func TestCredsInEveryEncodingAndAfterRotation(t *testing.T) {
 		if o.UserJWT == nil { // once: it must see each new file
 			must.OK(t, userCredentials(path)(&o))
 		}
-		if got := must.Get(o.UserJWT()); got != token {
+		if got := must.In(t).Get(o.UserJWT()); got != token {
 			t.Errorf("%s: JWT %q, want %q", name, got, token)
 		}
-		if nonce := []byte("nonce"); user.Verify(nonce, must.Get(o.SignatureCB(nonce))) != nil {
+		if nonce := []byte("nonce"); user.Verify(nonce, must.In(t).Get(o.SignatureCB(nonce))) != nil {
 			t.Errorf("%s: the signature is not the user's", name)
 		}
 	}
@@ -50,7 +50,7 @@ func TestCredsInEveryEncodingAndAfterRotation(t *testing.T) {
 func TestCheck(t *testing.T) {
 	dir := t.TempDir()
 	text, _, user := newCreds()
-	seed := string(must.Get(user.Seed()))
+	seed := string(must.In(t).Get(user.Seed()))
 	withoutSeed, _, _ := strings.Cut(text, "****")
 	for o, want := range map[Options]string{
 		{}: "",

@@ -96,7 +96,7 @@ func TestLimits(t *testing.T) {
 }
 
 func FuzzCompare(f *testing.F) {
-	f.Add(must.Get(proto.Marshal(trusting("g", "a:1:x", "b"))))
+	f.Add(must.In(f).Get(proto.Marshal(trusting("g", "a:1:x", "b"))))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		p := new(kvpb.Policy)
 		if proto.Unmarshal(raw, p) != nil || Check(p) != nil {

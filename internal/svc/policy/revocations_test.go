@@ -19,18 +19,18 @@ import (
 
 // revoking returns a source whose list revokes so many certificates. That is also the list's number.
 func revoking(t *testing.T, ca certs.Files, n int64) *certs.Source {
-	signer := must.Get(tls.LoadX509KeyPair(ca.Cert, ca.Key))
+	signer := must.In(t).Get(tls.LoadX509KeyPair(ca.Cert, ca.Key))
 	list := &x509.RevocationList{Number: big.NewInt(n), NextUpdate: time.Now().Add(time.Hour)}
 	for serial := range n {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: big.NewInt(serial + 1), RevocationTime: time.Now()})
 	}
-	der := must.Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
-	return must.Get(certs.Files{Cert: ca.Cert, Key: ca.Key, CA: ca.CA, CRL: must.TempFile(t, "crl.der", der)}.Load(slog.New(slog.DiscardHandler)))
+	der := must.In(t).Get(x509.CreateRevocationList(rand.Reader, list, signer.Leaf, signer.PrivateKey.(crypto.Signer)))
+	return must.In(t).Get(certs.Files{Cert: ca.Cert, Key: ca.Key, CA: ca.CA, CRL: must.TempFile(t, "crl.der", der)}.Load(slog.New(slog.DiscardHandler)))
 }
 
 func TestFetchRevocations(t *testing.T) {
 	const replyBytes = 64 << 10
-	ca, foreign := must.Get(authority.Create(t.TempDir(), false)).Files(), must.Get(authority.Create(t.TempDir(), false)).Files()
+	ca, foreign := must.In(t).Get(authority.Create(t.TempDir(), false)).Files(), must.In(t).Get(authority.Create(t.TempDir(), false)).Files()
 	long, longer := revoking(t, ca, 3000), revoking(t, ca, 4000)
 	for name, c := range map[string]struct {
 		first, then *certs.Source // what the node has for the first page, and for the others
@@ -71,9 +71,9 @@ func TestFetchRevocations(t *testing.T) {
 }
 
 func TestProgramWithoutAListFetchesRevocations(t *testing.T) {
-	ca := must.Get(authority.Create(t.TempDir(), false)).Files()
+	ca := must.In(t).Get(authority.Create(t.TempDir(), false)).Files()
 	node := revoking(t, ca, 2)
-	own := must.Get(certs.Files{Cert: ca.Cert, Key: ca.Key, CA: ca.CA}.Load(slog.New(slog.DiscardHandler)))
+	own := must.In(t).Get(certs.Files{Cert: ca.Cert, Key: ca.Key, CA: ca.CA}.Load(slog.New(slog.DiscardHandler)))
 	must.OK(t, FetchRevocations(own, func(ask *kvpb.RevocationsPage) (*kvpb.RevocationsPage, error) {
 		return RevocationsPage(node, ask, 64<<10), nil
 	}))

@@ -10,13 +10,13 @@ import (
 func TestReservedPort(t *testing.T) {
 	var mine, other Set
 	defer other.Close()
-	port := must.Get(mine.Choose())
+	port := must.In(t).Get(mine.Choose())
 	if other.Reserve(port) == nil {
 		t.Fatal("another set got the port")
 	}
 	must.OK(t, mine.Reserve(port))
 
-	l := must.Get(net.Listen("tcp", Address(port)))
+	l := must.In(t).Get(net.Listen("tcp", Address(port)))
 	if mine.Reserve(port) == nil {
 		t.Error("its own set got a port in use")
 	}

@@ -64,12 +64,12 @@ func (i *Issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Rotate replaces the key.
 func (i *Issuer) Rotate() {
-	i.key.Store(&jose.JSONWebKey{Key: must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), KeyID: rand.Text(), Use: "sig"})
+	i.key.Store(&jose.JSONWebKey{Key: must.OrPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), KeyID: rand.Text(), Use: "sig"})
 }
 
 // Keys returns the public key as a JSON Web Key Set.
 func (i *Issuer) Keys() []byte {
-	return must.Get(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{i.key.Load().Public()}}))
+	return must.OrPanic(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{i.key.Load().Public()}}))
 }
 
 // Entry returns the issuer's entry in an issuers file.
@@ -90,7 +90,7 @@ func (i *Issuer) TokenWith(subject string, changes, header Claims) string {
 	token.Header["kid"] = key.KeyID
 	change(claims, changes)
 	change(token.Header, header)
-	return must.Get(token.SignedString(key.Key))
+	return must.OrPanic(token.SignedString(key.Key))
 }
 
 func change(fields, changes Claims) {

@@ -43,14 +43,6 @@ func OrPanic[T any](v T, err error) T {
 	return v
 }
 
-// Get is going.
-func Get[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // ReadFile returns the content of a file.
 func ReadFile(t testing.TB, path string) []byte {
 	t.Helper()

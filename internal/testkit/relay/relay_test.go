@@ -59,7 +59,7 @@ func TestHang(t *testing.T) {
 		r := &Relay{filter: Filter{ReadFrame: readAvailable}}
 		client, server := pipe(r)
 		r.Hang()
-		must.Get(server.Write([]byte("lost")))
+		must.In(t).Get(server.Write([]byte("lost")))
 		server.Close()
 		began := time.Now()
 		time.AfterFunc(time.Hour, func() { r.SetCut(true) })

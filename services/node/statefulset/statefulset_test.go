@@ -62,7 +62,7 @@ func TestAbsent(t *testing.T) {
 	k, s := kubernetes(t)
 	for scale, want := range map[Scale][]string{{1, 1}: {"kv-1", "kv-2"}, {2, 1}: {"kv-2"}, {3, 1}: nil, {1, 2}: nil, {0, 0}: nil} {
 		k.scale = answer{200, fmt.Sprintf(`{"kind":"Scale","spec":{"replicas":%d},"status":{"replicas":%d}}`, scale.Wanted, scale.Running)}
-		absent := must.Get(s.Absent(t.Context()))
+		absent := must.In(t).Get(s.Absent(t.Context()))
 		got := slices.DeleteFunc([]string{"kv-0", "kv-1", "kv-2", "outside"}, func(node string) bool { return !absent(node) })
 		if !slices.Equal(got, want) {
 			t.Errorf("%+v: %v are absent, want %v", scale, got, want)

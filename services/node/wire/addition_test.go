@@ -14,7 +14,7 @@ import (
 )
 
 func TestHeadersOfAnAddition(t *testing.T) {
-	put := must.Get(parse(api.SubjectPut+"n", nats.Header{api.HeaderAdd: {"+010"}, api.HeaderBound: {"0"}}, nil)).Command.GetPut()
+	put := must.In(t).Get(parse(api.SubjectPut+"n", nats.Header{api.HeaderAdd: {"+010"}, api.HeaderBound: {"0"}}, nil)).Command.GetPut()
 	must.Equal(t, *put.Add, 10)
 	must.Equal(t, *put.Bound, 0)
 
@@ -39,8 +39,8 @@ func TestHeadersOfAnAddition(t *testing.T) {
 // The sum and the errors reveal the value.
 func TestAdditionNeedsToRead(t *testing.T) {
 	want := []auth.Need{{Key: []byte("/n")}, {Key: []byte("/n"), Write: true}}
-	must.DeepEqual(t, must.Get(parse(api.SubjectPut+"n", nats.Header{api.HeaderAdd: {"0"}}, nil)).Needs(), want)
-	must.DeepEqual(t, must.Get(parse(api.SubjectTxn, nil, []byte(`{"else":[{"put":{"key":"/n","add":0}}]}`))).Needs(), want)
+	must.DeepEqual(t, must.In(t).Get(parse(api.SubjectPut+"n", nats.Header{api.HeaderAdd: {"0"}}, nil)).Needs(), want)
+	must.DeepEqual(t, must.In(t).Get(parse(api.SubjectTxn, nil, []byte(`{"else":[{"put":{"key":"/n","add":0}}]}`))).Needs(), want)
 }
 
 // An older node stops at a field that it does not know, so such a request must not reach the log.
@@ -51,7 +51,7 @@ func TestFieldsOfVersion10AreRefusedBeforeProposing(t *testing.T) {
 		{Subject: api.SubjectTxn, Data: []byte(`{"then":[{"txn":{"else":[{"put":{"key":"/n","own_ttl":"-1ms"}}]}}]}`)},
 	} {
 		members := &command.Roster{Version: uint32(capability.Additions)}
-		must.Get(Find(m.Subject).ParseWithin(m, "", mvcc.LimitsOf(nil), members))
+		must.In(t).Get(Find(m.Subject).ParseWithin(m, "", mvcc.LimitsOf(nil), members))
 		members.Version--
 		if _, err := Find(m.Subject).ParseWithin(m, "", mvcc.LimitsOf(nil), members); api.KindOf(err) != api.KindUnavailable {
 			t.Errorf("%v %s: %v", m.Header, m.Data, err)

@@ -38,6 +38,6 @@ func FuzzMarshalEntries(f *testing.F) {
 			}})
 			present = present<<1 | present>>15
 		}
-		must.Equal(t, bytes.Equal(must.Get(marshal(page)), must.Get(proto.Marshal(page))), true)
+		must.Equal(t, bytes.Equal(must.In(t).Get(marshal(page)), must.In(t).Get(proto.Marshal(page))), true)
 	})
 }

@@ -39,7 +39,7 @@ func TestHeadersOfJetStreamAreRefused(t *testing.T) {
 			t.Errorf("%s on %s: %v, want advice to use %s", c.header, c.subject, err, c.advice)
 		}
 	}
-	must.Get(parse(api.SubjectPut+"claim", nats.Header{"traceparent": {"x"}, api.HeaderMsgID: {"1"}}, nil))
+	must.In(t).Get(parse(api.SubjectPut+"claim", nats.Header{"traceparent": {"x"}, api.HeaderMsgID: {"1"}}, nil))
 }
 
 func TestTransactionNamesItsFieldForAHeaderOfAPut(t *testing.T) {

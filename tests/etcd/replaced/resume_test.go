@@ -18,21 +18,21 @@ func TestWatchDoesNotResumeAfterALostRevision(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, OwnUsers: true})
 	ctx, cl, node := waittest.Context(t), c.Client(), c.Nodes[0]
-	kept := must.Get(cl.Put(ctx, "/db/primary", []byte("kept"))).Revision
+	kept := must.In(t).Get(cl.Put(ctx, "/db/primary", []byte("kept"))).Revision
 	var lost []int64
 	for range 2 {
 		file := filepath.Join(t.TempDir(), "backup")
 		harness.Run(t, "kvorum", "snapshot", "save", file, "--server", c.URLs[0])
-		lost = append(lost, must.Get(cl.Put(ctx, "/db/primary", []byte("lost"))).Revision)
+		lost = append(lost, must.In(t).Get(cl.Put(ctx, "/db/primary", []byte("lost"))).Revision)
 		harness.Wipe(node)
 		node.Restore(file)
 		node.Start()
 		c.AwaitPut("a write to the restored store", cl, "/other", nil)
 	}
-	etcd := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
+	etcd := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
 	defer etcd.Close()
 	waittest.Until(t, "the gateway", func() bool { return must.Err(etcd.Put(ctx, "/other", "")) == nil })
-	next := must.Get(etcd.Put(ctx, "/db/primary", "next")).Header.Revision
+	next := must.In(t).Get(etcd.Put(ctx, "/db/primary", "next")).Header.Revision
 
 	for _, seen := range lost {
 		for key, end := range map[string]string{"/db/primary": "", "/db/": "/db0"} {

@@ -28,9 +28,9 @@ func connectEtcd(t *testing.T, c *harness.Cluster, user string) (etcd *clientv3.
 	return etcd
 }
 
-func putMany(ctx context.Context, cl *client.Client) {
+func putMany(t testing.TB, ctx context.Context, cl *client.Client) {
 	for range 30 {
-		must.Get(cl.Put(ctx, "/other", nil))
+		must.In(t).Get(cl.Put(ctx, "/other", nil))
 	}
 }
 
@@ -41,7 +41,7 @@ func TestRestoredVolumes(t *testing.T) {
 	c.Gateways[0].Restart("--secret-file", c.Nodes[0].Flag("--secret-file"))
 	ctx, root := waittest.Context(t), c.EnableUsers()
 	etcd := connectEtcd(t, c, "root")
-	first := must.Get(root.Put(ctx, "/a", []byte("first"))).Revision
+	first := must.In(t).Get(root.Put(ctx, "/a", []byte("first"))).Revision
 	snapshots := t.TempDir()
 	for _, p := range c.Nodes {
 		p.Terminate()
@@ -49,11 +49,11 @@ func TestRestoredVolumes(t *testing.T) {
 	}
 	harness.StartAll(c.Nodes)
 	c.AwaitPut("a write after the snapshots", root, "/other", nil)
-	native, gateway := must.Get(root.Watch(ctx, client.Key("/a"))), etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
+	native, gateway := must.In(t).Get(root.Watch(ctx, client.Key("/a"))), etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
 	<-gateway
-	putMany(ctx, root)
-	must.Get(root.Put(ctx, "/a", []byte("discarded")))
-	must.Get(native.Next(ctx))
+	putMany(t, ctx, root)
+	must.In(t).Get(root.Put(ctx, "/a", []byte("discarded")))
+	must.In(t).Get(native.Next(ctx))
 	<-gateway
 
 	harness.KillAll(c.Nodes)
@@ -69,13 +69,13 @@ func TestRestoredVolumes(t *testing.T) {
 		t.Errorf("the gateway's watch gives %+v", r)
 	}
 
-	sub := must.Get(root.Conn().SubscribeSync("kvwatch.a"))
-	native, gateway = must.Get(root.Watch(ctx, client.Key("/a"), client.From(first+1))), etcd.Watch(ctx, "/a", clientv3.WithRev(first+1))
-	must.Get(root.Put(ctx, "/a", []byte("new")))
-	if m := must.Get(sub.NextMsgWithContext(ctx)); string(m.Data) != "new" {
+	sub := must.In(t).Get(root.Conn().SubscribeSync("kvwatch.a"))
+	native, gateway = must.In(t).Get(root.Watch(ctx, client.Key("/a"), client.From(first+1))), etcd.Watch(ctx, "/a", clientv3.WithRev(first+1))
+	must.In(t).Get(root.Put(ctx, "/a", []byte("new")))
+	if m := must.In(t).Get(sub.NextMsgWithContext(ctx)); string(m.Data) != "new" {
 		t.Errorf("a new subscriber gets %q", m.Data)
 	}
-	if r := must.Get(native.Next(ctx)); string(r.Events[0].KV.Value) != "new" {
+	if r := must.In(t).Get(native.Next(ctx)); string(r.Events[0].KV.Value) != "new" {
 		t.Errorf("a new native watch gives %v", r)
 	}
 	if r := <-gateway; len(r.Events) != 1 || string(r.Events[0].Kv.Value) != "new" {
@@ -90,13 +90,13 @@ func TestOldLeaderIsNoRestore(t *testing.T) {
 	ctx, old := waittest.Context(t), c.Leader()
 	cl := c.ClientOf((old + 1) % 3)
 	etcd := connectEtcd(t, c, "")
-	native, gateway := must.Get(cl.Watch(ctx, client.Key("/a"))), etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
+	native, gateway := must.In(t).Get(cl.Watch(ctx, client.Key("/a"))), etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
 	<-gateway
 	put := func() {
 		c.AwaitPut("a write", cl, "/other", nil)
-		putMany(ctx, cl)
-		revision := must.Get(cl.Put(ctx, "/a", nil)).Revision
-		if r := <-gateway; must.Get(native.Next(ctx)).Revision != revision || len(r.Events) != 1 {
+		putMany(t, ctx, cl)
+		revision := must.In(t).Get(cl.Put(ctx, "/a", nil)).Revision
+		if r := <-gateway; must.In(t).Get(native.Next(ctx)).Revision != revision || len(r.Events) != 1 {
 			t.Fatalf("the watches lack revision %d: %+v", revision, r)
 		}
 	}

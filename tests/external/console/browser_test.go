@@ -252,4 +252,4 @@ func (b *tab) text() string {
 func shows(text string) string { return "document.body.innerText.includes(" + quote(text) + ")" }
 
 // quote returns a JavaScript literal.
-func quote(text string) string { return string(must.Get(json.Marshal(text))) }
+func quote(text string) string { return string(must.OrPanic(json.Marshal(text))) }

@@ -167,13 +167,13 @@ func hiddenValues(t *testing.T, b *tab) {
 func undo(t *testing.T, b *tab, c *harness.Cluster) {
 	cl := c.Client()
 	for _, write := range [][2]string{{"/svc/pool", "10"}, {"/svc/pool", "0"}, {"/svc/host", "b"}} {
-		must.Get(cl.Put(t.Context(), write[0], []byte(write[1])))
+		must.In(t).Get(cl.Put(t.Context(), write[0], []byte(write[1])))
 	}
 	b.goTo("/live?prefix=%2Fsvc%2F")
 	b.press(`#changes li:nth-child(2) a[href*="only-next"]`)
 	b.press("button[value=apply]")
-	must.Equal(t, string(must.Get(cl.Get(t.Context(), "/svc/pool")).Value), "10")
-	must.Equal(t, string(must.Get(cl.Get(t.Context(), "/svc/host")).Value), "b")
+	must.Equal(t, string(must.In(t).Get(cl.Get(t.Context(), "/svc/pool")).Value), "10")
+	must.Equal(t, string(must.In(t).Get(cl.Get(t.Context(), "/svc/host")).Value), "b")
 }
 
 // pages opens each page, and none is wider than a telephone.

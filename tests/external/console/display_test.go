@@ -37,7 +37,7 @@ func focus(t *testing.T, b *tab, s store) {
 	must.Equal(t, eval[string](b, `document.activeElement.textContent`), holder)
 
 	focusOn(".lock", "/release", waiter)
-	must.Get(s.Delete(t.Context(), holder))
+	must.In(t).Get(s.Delete(t.Context(), holder))
 	b.until("the next holder", "!"+shows("first"))
 	must.Equal(t, eval[string](b, `document.activeElement.tagName`), "MAIN")
 
@@ -50,10 +50,10 @@ func focus(t *testing.T, b *tab, s store) {
 
 // times are shown in the browser's zone, in a form that Revert accepts.
 func times(t *testing.T, b *tab, s store) {
-	must.Get(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Pacific/Marquesas"}))
+	must.In(t).Get(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Pacific/Marquesas"}))
 	defer chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{})
 	s.put("/timed", "v")
-	want := must.Get(s.Get(t.Context(), "/timed")).Time.In(time.FixedZone("", -(9*60+30)*60)).Format("2006-01-02 15:04:05 -07:00")
+	want := must.In(t).Get(s.Get(t.Context(), "/timed")).Time.In(time.FixedZone("", -(9*60+30)*60)).Format("2006-01-02 15:04:05 -07:00")
 	for _, path := range []string{"/key?key=/timed", "/history?key=/timed", "/live?prefix=/timed"} {
 		b.goTo(path)
 		must.Equal(t, eval[string](b, `document.querySelector("main time").textContent`), want)
@@ -67,7 +67,7 @@ func times(t *testing.T, b *tab, s store) {
 // note is shown in full beside a long value, also in a narrow window.
 func note(t *testing.T, b *tab, s store) {
 	const text = "raised for the launch, see the ticket of Tuesday"
-	must.Get(s.Put(client.WithNote(t.Context(), text), "/noted", []byte(strings.Repeat("value ", 20))))
+	must.In(t).Get(s.Put(client.WithNote(t.Context(), text), "/noted", []byte(strings.Repeat("value ", 20))))
 	defer b.do(chromedp.ResetViewport())
 	for _, width := range []int64{1200, 390} {
 		b.do(chromedp.EmulateViewport(width, 800))
@@ -80,7 +80,7 @@ func note(t *testing.T, b *tab, s store) {
 }
 
 func roleRoot(t *testing.T, b *tab, s store) {
-	must.Get(s.ChangeUsers(t.Context(), client.AddRole("root")))
+	must.In(t).Get(s.ChangeUsers(t.Context(), client.AddRole("root")))
 	b.goTo("/roles?role=root")
 	b.has("may do everything")
 }

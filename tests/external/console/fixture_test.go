@@ -24,7 +24,7 @@ type store struct {
 
 func (s store) put(key, value string, opts ...client.WriteOption) (revision int64) {
 	s.t.Helper()
-	return must.Get(s.Put(s.t.Context(), key, []byte(value), opts...)).Revision
+	return must.In(s.t).Get(s.Put(s.t.Context(), key, []byte(value), opts...)).Revision
 }
 
 func (s store) fill(prefix string, keys int, value string) {
@@ -34,20 +34,20 @@ func (s store) fill(prefix string, keys int, value string) {
 		for i := first; i < min(keys, first+api.MaxTxnOps); i++ {
 			txn.Then(client.Put(fmt.Sprintf("%s%05d", prefix, i), []byte(value)))
 		}
-		must.Get(txn.Commit(s.t.Context()))
+		must.In(s.t).Get(txn.Commit(s.t.Context()))
 	}
 }
 
 // count returns the number of keys with a prefix, and the store's revision.
 func (s store) count(prefix string) (keys, revision int64) {
 	s.t.Helper()
-	r := must.Get(s.Range(s.t.Context(), client.Prefix(prefix), client.CountOnly()))
+	r := must.In(s.t).Get(s.Range(s.t.Context(), client.Prefix(prefix), client.CountOnly()))
 	return r.Count, r.Revision
 }
 
 func (s store) lease() (id int64, name string) {
 	s.t.Helper()
-	id = must.Get(s.GrantLease(s.t.Context(), time.Hour)).ID
+	id = must.In(s.t).Get(s.GrantLease(s.t.Context(), time.Hour)).ID
 	return id, fmt.Sprintf("%016x", uint64(id))
 }
 
@@ -82,18 +82,18 @@ func uses(t *testing.T, c *harness.Cluster) map[string]use {
 	_, lease := s.lease()
 	s.bucket("deleted-bucket", &kvpb.BucketSettings{})
 	must.OK(t, s.Retain(ctx, "/removed/", 2, 0))
-	must.Get(s.SetQuota(ctx, "/removed/", client.QuotaAmounts{Keys: 1}))
+	must.In(t).Get(s.SetQuota(ctx, "/removed/", client.QuotaAmounts{Keys: 1}))
 	changes := []*client.AuthChange{
 		client.AddRole("granted"), client.AddRole("deleted"), client.AddRole("revoked"), client.GrantSpan("revoked", client.MayRead, client.Key("k")),
 	}
 	for _, user := range []string{"promoted", "limited", "renewed", "deleted"} {
 		changes = append(changes, client.AddUser(&client.Login{Name: user}))
 	}
-	must.Get(s.ChangeUsers(ctx, changes...))
-	t.Cleanup(must.Get(nats.Connect(c.URLs[0], nats.Name("closed"), nats.NoReconnect(), nats.Timeout(patience))).Close)
+	must.In(t).Get(s.ChangeUsers(ctx, changes...))
+	t.Cleanup(must.In(t).Get(nats.Connect(c.URLs[0], nats.Name("closed"), nats.NoReconnect(), nats.Timeout(patience))).Close)
 	var connection string
 	waittest.Until(t, "the connection in the list of clients", func() bool {
-		for _, one := range must.Get(s.Clients(ctx, &kvpb.ClientsRequest{Limit: 100})).GetConnections() {
+		for _, one := range must.In(t).Get(s.Clients(ctx, &kvpb.ClientsRequest{Limit: 100})).GetConnections() {
 			if one.GetName() == "closed" {
 				connection = one.GetId()
 			}

@@ -126,7 +126,7 @@ func busyTargets(t *testing.T, b *tab, s store) {
 	for _, key := range []string{"/busy", "/busy-folder/k", "/busy-bucket/k", "/attached/3"} {
 		waittest.Until(t, key+" to be deleted", func() bool { return errors.Is(must.Err(s.Get(t.Context(), key)), client.ErrNotFound) })
 	}
-	must.Equal(t, len(must.Get(s.Versions(t.Context(), client.Key("/busy-secret"), client.VersionsQuery{})).Events), 1)
+	must.Equal(t, len(must.In(t).Get(s.Versions(t.Context(), client.Key("/busy-secret"), client.VersionsQuery{})).Events), 1)
 }
 
 // draft leaves an editor, its review and another form, and goes back to each. The browser has no back/forward cache.
@@ -161,7 +161,7 @@ func draft(t *testing.T, b *tab, s store) {
 
 // existingPrefix: New does not replace a quota or rule, but leads to Edit.
 func existingPrefix(t *testing.T, b *tab, s store) {
-	must.Get(s.SetQuota(t.Context(), "/team/", client.QuotaAmounts{Keys: 9}))
+	must.In(t).Get(s.SetQuota(t.Context(), "/team/", client.QuotaAmounts{Keys: 9}))
 	must.OK(t, s.Retain(t.Context(), "/team/", 9, 0))
 	for path, field := range map[string]string{"/set-quota": "keys", "/set-rule": "versions"} {
 		b.goTo(path)

@@ -21,7 +21,7 @@ func TestSessions(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true})
 	s := store{t, c.EnableUsers(append([]*client.AuthChange{client.AddRole("reader"), client.GrantSpan("reader", client.MayRead, client.Prefix("/app/"))},
 		harness.User("alice", "wonder", "reader")...)...)}
-	files := must.Get(must.Get(authority.Create(t.TempDir(), false)).Issue(authority.Request{Kind: certs.Gateway, Name: "console", Hosts: []string{"127.0.0.1"}}, false))
+	files := must.In(t).Get(must.In(t).Get(authority.Create(t.TempDir(), false)).Issue(authority.Request{Kind: certs.Gateway, Name: "console", Hosts: []string{"127.0.0.1"}}, false))
 	flags := []string{"--cert-file", files.Cert, "--key-file", files.Key}
 	b := open(t, c, flags...)
 	t.Run("reader", func(t *testing.T) { reader(t, b.of(t), store{t, s.Client}) })
@@ -74,14 +74,14 @@ func twoTabs(t *testing.T, b *tab) {
 	other.logIn("alice", "wonder")
 	other.press(".who button")
 
-	r := must.Get(http.NewRequestWithContext(t.Context(), http.MethodGet, b.console+"/users", nil))
+	r := must.In(t).Get(http.NewRequestWithContext(t.Context(), http.MethodGet, b.console+"/users", nil))
 	r.AddCookie(&http.Cookie{Name: first.Name, Value: first.Value})
-	answer := must.Get((&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}).RoundTrip(r))
+	answer := must.In(t).Get((&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}).RoundTrip(r))
 	defer answer.Body.Close()
 	must.Equal(t, answer.StatusCode, http.StatusSeeOther)
 	b.until("the login page in the first tab", shows("Log in to the cluster"))
 }
 
 func cookies(b *tab) []*network.Cookie {
-	return must.Get(chromedp.Call(b.ctx, network.GetCookies, network.GetCookiesParams{})).Cookies
+	return must.In(b.t).Get(chromedp.Call(b.ctx, network.GetCookies, network.GetCookiesParams{})).Cookies
 }

@@ -62,7 +62,7 @@ func (c *cluster) shell(t *testing.T, namespace string) *shell {
 	s.env = []string{
 		"PATH=" + c.bin + ":" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + c.kubeconfig(t, namespace),
 		"NAMESPACE=" + namespace, "PODS=" + filepath.Join(c.pods, namespace),
-		"REPOSITORY=" + must.Get(filepath.Abs(repository)),
+		"REPOSITORY=" + must.In(t).Get(filepath.Abs(repository)),
 	}
 	s.run(`mkdir deploy && cp -r "$REPOSITORY/deploy/kubernetes" deploy/
 		kubectl apply --server-side -f - <<-END

@@ -36,8 +36,8 @@ type controlPlane struct {
 func startControlPlane(t *testing.T, bin string) *controlPlane {
 	t.Helper()
 	request := authority.Request{Kind: certs.Gateway, Name: "api", Hosts: []string{host, "kubernetes.default.svc"}}
-	cert := must.Get(must.Get(authority.Create(t.TempDir(), false)).Issue(request, false))
-	c := &controlPlane{server: "https://" + host + ":" + apiPort, token: rand.Text(), caFile: cert.CA, ca: must.Get(os.ReadFile(cert.CA))}
+	cert := must.In(t).Get(must.In(t).Get(authority.Create(t.TempDir(), false)).Issue(request, false))
+	c := &controlPlane{server: "https://" + host + ":" + apiPort, token: rand.Text(), caFile: cert.CA, ca: must.In(t).Get(os.ReadFile(cert.CA))}
 	kvorum := filepath.Join(bin, "kvorum")
 	c.start(t, kvorum, "dev", "--nodes=1", "--data-dir="+t.TempDir())
 	eventually(t, "the API server's storage is ready", func(context.Context) error { return script(`env -i "$1" status --check`, kvorum) })
@@ -46,7 +46,7 @@ func startControlPlane(t *testing.T, bin string) *controlPlane {
 	roots.AppendCertsFromPEM(c.ca)
 	c.http = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}}
 
-	key := must.Get(x509.MarshalECPrivateKey(must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
+	key := must.In(t).Get(x509.MarshalECPrivateKey(must.In(t).Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
 	keyFile := write(t, string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: key})))
 	c.start(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379",
 		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+apiPort,
@@ -93,9 +93,9 @@ func (c *controlPlane) kubeconfig(t *testing.T, namespace string) string {
 func (c *controlPlane) open(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
 	var content io.Reader
 	if body != nil {
-		content = bytes.NewReader(must.Get(json.Marshal(body)))
+		content = bytes.NewReader(must.OrPanic(json.Marshal(body)))
 	}
-	req := must.Get(http.NewRequestWithContext(ctx, method, c.server+path, content))
+	req := must.OrPanic(http.NewRequestWithContext(ctx, method, c.server+path, content))
 	req.Header.Set("Authorization", "Bearer "+c.token)
 	req.Header.Set("Content-Type", "application/json")
 	if method == http.MethodPatch {

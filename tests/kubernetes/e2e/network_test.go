@@ -27,7 +27,7 @@ type network struct {
 
 func startNetwork(t *testing.T) *network {
 	t.Helper()
-	for _, i := range must.Get(net.Interfaces()) {
+	for _, i := range must.In(t).Get(net.Interfaces()) {
 		if i.Flags&net.FlagUp != 0 {
 			t.Fatalf("%s is up: the test needs the empty namespaces that run.sh creates", i.Name)
 		}
@@ -39,7 +39,7 @@ func startNetwork(t *testing.T) *network {
 		ip link set dev pods up`, host))
 	n := &network{last: netip.MustParseAddr(host)}
 	n.names = map[netip.Addr][]string{n.last: {"kubernetes.default.svc"}}
-	conn := must.Get(net.ListenPacket("udp", host+":53"))
+	conn := must.In(t).Get(net.ListenPacket("udp", host+":53"))
 	t.Cleanup(func() { must.OK(t, conn.Close()) })
 	go n.serveDNS(conn)
 	return n
@@ -105,6 +105,6 @@ func (n *network) serveDNS(conn net.PacketConn) {
 				m.Answers = append(m.Answers, dnsmessage.Resource{Header: header, Body: &dnsmessage.AResource{A: address.As4()}})
 			}
 		}
-		_, _ = conn.WriteTo(must.Get(m.Pack()), client) // the client asks again
+		_, _ = conn.WriteTo(must.OrPanic(m.Pack()), client) // the client asks again
 	}
 }

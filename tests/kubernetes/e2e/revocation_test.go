@@ -31,8 +31,8 @@ func testRevocation(t *testing.T, c *cluster) {
 	pair := func(name string) (cert, key string) {
 		return sh.dir + "/certs/" + name + ".crt", sh.dir + "/certs/" + name + ".key"
 	}
-	ca, revoked := must.Get(tls.LoadX509KeyPair(pair("ca"))), must.Get(tls.LoadX509KeyPair(pair("revoked")))
-	list := must.Get(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+	ca, revoked := must.In(t).Get(tls.LoadX509KeyPair(pair("ca"))), must.In(t).Get(tls.LoadX509KeyPair(pair("revoked")))
+	list := must.In(t).Get(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
 		Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().AddDate(0, 1, 0),
 		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: revoked.Leaf.SerialNumber, RevocationTime: time.Now()}},
 	}, ca.Leaf, ca.PrivateKey.(crypto.Signer)))

@@ -28,14 +28,14 @@ func TestPlansWaitForABucketsPurge(t *testing.T) {
 			ctx, cl := t.Context(), e.cluster.Client()
 			must.OK(t, cl.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b", Settings: &kvpb.BucketSettings{}}, new(kvpb.BucketResponse)))
 			e.do("put /saved v")
-			must.Get(cl.Put(ctx, "/b/z", []byte("v"), client.WithBucketOwned()))
+			must.In(t).Get(cl.Put(ctx, "/b/z", []byte("v"), client.WithBucketOwned()))
 			e.do("put /b/z other", "put /b/z v")
 			for i := range 50 {
 				txn := cl.Txn()
 				for j := range api.MaxTxnOps {
 					txn.Then(client.Put(fmt.Sprintf("/b/%d-%d", i, j), nil, client.WithBucketOwned()))
 				}
-				must.Get(txn.Commit(ctx))
+				must.In(t).Get(txn.Commit(ctx))
 			}
 			var first kvpb.BucketPurgeResponse
 			must.OK(t, cl.Call(ctx, api.SubjectBucketPurge, &kvpb.BucketPurgeRequest{Bucket: "b", Filter: []byte("/b/*"), Background: true}, &first))

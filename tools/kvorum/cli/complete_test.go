@@ -23,7 +23,7 @@ func TestComplete(t *testing.T) {
 		for ; len(ops) < 100 && len(keys) > 0; keys = keys[1:] {
 			ops = append(ops, client.Put(keys[0], nil))
 		}
-		must.Get(c.Client().Txn().Then(ops...).Commit(t.Context()))
+		must.In(t).Get(c.Client().Txn().Then(ops...).Commit(t.Context()))
 	}
 	t.Setenv("KVORUM_SERVER", c.URL())
 	t.Setenv("KVORUM_USER", "root:"+kvorumtest.RootPassword)

@@ -16,7 +16,7 @@ import (
 
 func TestFailedDelPrintsWhatItDeleted(t *testing.T) {
 	c := kvorumtest.Start(t, kvorumtest.User("alice", "secret", "/own/"))
-	must.Get(c.Client().Put(t.Context(), "/own/a", []byte("old value")))
+	must.In(t).Get(c.Client().Put(t.Context(), "/own/a", []byte("old value")))
 	code, stdout, stderr := run(t, "", "del", "--prev", "/own/a", "/other", "--server", c.URL(), "--user", "alice:secret")
 	if code != cli.ExitError || !strings.Contains(stdout, "old value") || !strings.Contains(stderr, "/other, after 1 keys were deleted") {
 		t.Errorf("exit code %d, %q, %s", code, stdout, stderr)
@@ -45,12 +45,12 @@ func TestDelInPartsOutlastsCompactions(t *testing.T) {
 		for j := range each {
 			txn.Then(client.Put(fmt.Sprintf("/long/%04000d", i*each+j), nil))
 		}
-		must.Get(txn.Commit(t.Context()))
+		must.In(t).Get(txn.Commit(t.Context()))
 	}
 	compact := writerFunc(func(progress string) {
 		t.Log(progress)
-		last := must.Get(c.Client().Put(t.Context(), "/other", nil))
-		must.Get(c.Client().Compact(t.Context(), last.Revision, false))
+		last := must.In(t).Get(c.Client().Put(t.Context(), "/other", nil))
+		must.In(t).Get(c.Client().Compact(t.Context(), last.Revision, false))
 	})
 	var out strings.Builder
 	code := cli.Main(t.Context(), []string{"del", "--prefix", "--parts", "/long/", "--server", c.URL()},

@@ -15,9 +15,9 @@ import (
 func TestDeniedReadSuggestsACommand(t *testing.T) {
 	c := kvorumtest.Start(t, kvorumtest.User("folder", "pw", "/a b/"), kvorumtest.User("prefix", "pw", "-d"),
 		kvorumtest.User("key", "pw"), kvorumtest.User("none", "pw"))
-	must.Get(c.Client().ChangeUsers(t.Context(), client.GrantSpan("key", client.MayRead, client.Key("/one"))))
+	must.In(t).Get(c.Client().ChangeUsers(t.Context(), client.GrantSpan("key", client.MayRead, client.Key("/one"))))
 	for _, key := range []string{"/a b/c", "-dash", "/one"} {
-		must.Get(c.Client().Put(t.Context(), key, []byte("found")))
+		must.In(t).Get(c.Client().Put(t.Context(), key, []byte("found")))
 	}
 	for _, user := range []string{"folder", "prefix", "key", "none"} {
 		t.Setenv("KVORUM_USER", user+":pw")

@@ -14,9 +14,9 @@ func TestDu(t *testing.T) {
 	cluster := kvorumtest.Start(t, kvorumtest.User("reader", "secret", "/a/"), kvorumtest.User("partial", "secret", "/to"))
 	ctx, c := t.Context(), cluster.Client()
 	for _, put := range [][2]string{{"/a/x/1", "1234"}, {"/a/y", "123456789012"}, {"/b/gone", strings.Repeat("v", 93)}, {"/top", "1"}} {
-		must.Get(c.Put(ctx, put[0], []byte(put[1])))
+		must.In(t).Get(c.Put(ctx, put[0], []byte(put[1])))
 	}
-	must.Get(c.Delete(ctx, "/b/gone"))
+	must.In(t).Get(c.Delete(ctx, "/b/gone"))
 	du := func(user, args string) (int, string, string) {
 		code, stdout, stderr := run(t, "", append([]string{"--server", cluster.URL(), "--user", user, "du"}, strings.Fields(args)...)...)
 		return code, strings.Join(strings.Fields(stdout), " "), stderr
@@ -47,7 +47,7 @@ func TestDu(t *testing.T) {
 		for key := range 2 {
 			txn.Then(client.Put(fmt.Sprintf("/wide/%04000d/%d", folder, key), nil))
 		}
-		must.Get(txn.Commit(ctx))
+		must.In(t).Get(txn.Commit(ctx))
 	}
 	if _, stdout, stderr := du(root, "/wide/ --limit 1"); !strings.Contains(stdout, "(99 more) 198 ") {
 		t.Errorf("stdout ends with %s, stderr %s", stdout[max(len(stdout)-100, 0):], stderr)

@@ -22,7 +22,7 @@ func (f onWrite) Write(p []byte) (int, error) { f(); return len(p), nil }
 func TestEdit(t *testing.T) {
 	c, ctx := kvorumtest.Start(t), t.Context()
 	cl := c.Client()
-	lease := must.Get(cl.GrantLease(ctx, time.Hour)).ID
+	lease := must.In(t).Get(cl.GrantLease(ctx, time.Hour)).ID
 	for i, tt := range []struct {
 		name, before, script, flag string
 		option                     client.WriteOption
@@ -54,22 +54,22 @@ func TestEdit(t *testing.T) {
 				if tt.option == nil {
 					opts = nil
 				}
-				must.Get(cl.Put(ctx, key, []byte(tt.before), opts...))
-				before = must.Get(cl.Get(ctx, key))
+				must.In(t).Get(cl.Put(ctx, key, []byte(tt.before), opts...))
+				before = must.In(t).Get(cl.Get(ctx, key))
 			}
 			var stderr strings.Builder
 			code := cli.Main(ctx, append(strings.Fields("edit --server "+c.URL()+" "+tt.flag), key), cli.Streams{Err: &stderr, Out: onWrite(func() {
 				if tt.code == 3 {
-					must.Get(cl.Put(ctx, key, []byte("theirs")))
+					must.In(t).Get(cl.Put(ctx, key, []byte("theirs")))
 				}
 			})})
-			after := must.Get(cl.Get(ctx, key))
+			after := must.In(t).Get(cl.Get(ctx, key))
 			if code != tt.code || string(after.Value) != tt.after || after.Lease != before.Lease || after.TTL != before.TTL ||
 				(after.ModRevision == before.ModRevision) != (tt.after == tt.before) {
 				t.Errorf("exit code %d, %s\nbefore %+v\nafter  %+v", code, stderr.String(), before, after)
 			}
-			files := must.Get(filepath.Glob(tmp + "/*/*"))
-			if tt.kept == "" && len(must.Get(os.ReadDir(tmp))) > 0 ||
+			files := must.In(t).Get(filepath.Glob(tmp + "/*/*"))
+			if tt.kept == "" && len(must.In(t).Get(os.ReadDir(tmp))) > 0 ||
 				tt.kept != "" && (len(files) != 1 || string(must.ReadFile(t, files[0])) != tt.kept || !strings.Contains(stderr.String(), files[0])) {
 				t.Errorf("the files %q are left: %s", files, stderr.String())
 			}
@@ -80,18 +80,18 @@ func TestEdit(t *testing.T) {
 func TestEditChecksYAMLAndTOML(t *testing.T) {
 	c := kvorumtest.Start(t)
 	t.Setenv("TMPDIR", t.TempDir())
-	value := func(key string) string { return string(must.Get(c.Client().Get(t.Context(), key)).Value) }
+	value := func(key string) string { return string(must.In(t).Get(c.Client().Get(t.Context(), key)).Value) }
 	// The first run of this editor adds a line that is invalid in both formats. A second one repairs it.
 	t.Setenv("VISUAL", "sh "+must.TempFile(t, "editor", `if grep -q '!' "$1"; then echo '# repaired' >"$1"; else echo 'x: y: !' >>"$1"; fi`))
 	for key, before := range map[string]string{"/a.yaml": "a: 1\n", "/a.toml": "a = 1\n"} {
-		must.Get(c.Client().Put(t.Context(), key, []byte(before)))
+		must.In(t).Get(c.Client().Put(t.Context(), key, []byte(before)))
 		if code, _, stderr := run(t, "", "edit", "--server", c.URL(), key); code != 1 || !strings.Contains(stderr, "at line 2") || value(key) != before {
 			t.Errorf("%s: exit code %d, value %q: %s", key, code, value(key), stderr)
 		}
 	}
 	const before = "a: 1\nb: 2\n"
 	for answer, want := range map[string]string{"n\nn\n": before, "n\ny\n": before + "x: y: !\n", "y\n": "# repaired\n"} {
-		must.Get(c.Client().Put(t.Context(), "/config", []byte(before)))
+		must.In(t).Get(c.Client().Put(t.Context(), "/config", []byte(before)))
 		if _, lines := shown(t, 200, answer, c.URL(), "edit", "/config"); value("/config") != want || !strings.Contains(strings.Join(lines, "\n"), "invalid YAML at line 3") {
 			t.Errorf("answer %q: value %q: %q", answer, value("/config"), lines)
 		}
@@ -108,7 +108,7 @@ func TestEditStartsNoDefaultEditorWithoutATerminal(t *testing.T) {
 
 func TestEditSuggestsOnlyKeys(t *testing.T) {
 	c := kvorumtest.Start(t)
-	must.Get(c.Client().Put(t.Context(), "/db/primary", nil))
+	must.In(t).Get(c.Client().Put(t.Context(), "/db/primary", nil))
 	t.Setenv("VISUAL", "true")
 	for key, want := range map[string]string{"/db/": "yet\n", "/db": "yet\n", "db/primary": "yet: did you mean /db/primary?\n"} {
 		if _, _, stderr := run(t, "", "edit", "--server", c.URL(), key); !strings.Contains(stderr, want) {
@@ -122,9 +122,9 @@ func TestLogSince(t *testing.T) {
 	c := kvorumtest.Start(t)
 	var second client.KeyValue
 	for _, value := range []string{"first", "second", "third"} {
-		must.Get(c.Client().Put(t.Context(), "/a", []byte(value)))
+		must.In(t).Get(c.Client().Put(t.Context(), "/a", []byte(value)))
 		if value == "second" {
-			second = must.Get(c.Client().Get(t.Context(), "/a"))
+			second = must.In(t).Get(c.Client().Get(t.Context(), "/a"))
 		}
 	}
 	for since, want := range map[string]int{
@@ -141,10 +141,10 @@ func TestLogSinceWarnsOnlyOfItsOwnRange(t *testing.T) {
 	t.Parallel()
 	c := kvorumtest.Start(t, kvorumtest.User("alice", "secret", "/"))
 	for _, key := range []string{"/a", "/b", "/b", "/a", "/c/d"} { // revisions 2 to 6
-		must.Get(c.Client().Put(t.Context(), key, nil))
+		must.In(t).Get(c.Client().Put(t.Context(), key, nil))
 	}
 	run(t, "", "compact", "--server", c.URL(), "--user", "root:"+kvorumtest.RootPassword, "4")
-	compacted := must.Get(c.Client().GetAt(t.Context(), "/b", client.Moment{Revision: 4})).Time
+	compacted := must.In(t).Get(c.Client().GetAt(t.Context(), "/b", client.Moment{Revision: 4})).Time
 	after := func(d time.Duration) string { return compacted.Add(d).Format(time.RFC3339Nano) }
 	for _, key := range []string{"/a", "/c/", "/none/"} {
 		for since, want := range map[string]bool{"3": true, "1h": true, "5": false, after(0): true, after(1): false, after(time.Hour): false} {
@@ -160,7 +160,7 @@ func TestLogPatchOfAKeyThatItsRevisionCreated(t *testing.T) {
 	t.Parallel()
 	c := kvorumtest.Start(t)
 	must.OK(t, c.Client().Retain(t.Context(), "/a", 5, 0))
-	must.Get(c.Client().Txn().Then(client.Put("/a", []byte("brief")), client.DeleteRange(client.Interval("/a", ""))).Commit(t.Context()))
+	must.In(t).Get(c.Client().Txn().Then(client.Put("/a", []byte("brief")), client.DeleteRange(client.Interval("/a", ""))).Commit(t.Context()))
 	check := func(when string) {
 		t.Helper()
 		code, stdout, stderr := run(t, "", "log", "--server", c.URL(), "-p", "--limit", "1", "/a")
@@ -169,7 +169,7 @@ func TestLogPatchOfAKeyThatItsRevisionCreated(t *testing.T) {
 		}
 	}
 	check("before")
-	later := must.Get(c.Client().Txn().Then(client.Put("/b", nil)).Commit(t.Context()))
-	must.Get(c.Client().Compact(t.Context(), later.Revision, false))
+	later := must.In(t).Get(c.Client().Txn().Then(client.Put("/b", nil)).Commit(t.Context()))
+	must.In(t).Get(c.Client().Compact(t.Context(), later.Revision, false))
 	check("after")
 }

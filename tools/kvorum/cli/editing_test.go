@@ -70,7 +70,7 @@ func (e *editor) fill(prefix string, keys int) {
 	for i := range keys {
 		txn.Then(client.Put(fmt.Sprint(prefix, i), nil))
 	}
-	must.Get(txn.Commit(e.t.Context()))
+	must.In(e.t).Get(txn.Commit(e.t.Context()))
 }
 
 func TestMoveAndCopy(t *testing.T) {
@@ -80,7 +80,7 @@ func TestMoveAndCopy(t *testing.T) {
 	const moved = "- /a/x 1\n+ /b/x 1\n- /a/y 2\n+ /b/y 2\n"
 	must.Equal(t, e.expect("mv --dry-run --skip-ephemeral /a/ /b/", 0), moved)
 	must.Equal(t, e.expect("mv /a/ /b --skip-ephemeral --note renamed", 0, "skipped /a/beat", "revision 6: 2 moved"), "- /a/x\n+ /b/x\n- /a/y\n+ /b/y\n")
-	must.Equal(t, must.Get(e.cluster.Client().Get(t.Context(), "/b/x")).Note, "renamed")
+	must.Equal(t, must.In(t).Get(e.cluster.Client().Get(t.Context(), "/b/x")).Note, "renamed")
 	must.Equal(t, e.keys(), "/a/beat=up /ab=3 /b/x=1 /b/y=2")
 
 	must.Equal(t, e.expect("cp /b/x /c/", 0), "+ /c/x\n")
@@ -169,7 +169,7 @@ func TestUndoOfEphemeralKeys(t *testing.T) {
 	e.do("put /beat up --ttl 1h", "del /beat", "put /k leased --lease "+lease, "put /k permanent", "lease revoke "+lease)
 	e.expect("undo 3", 0, "skipped 1 key")
 	e.do("undo 3 --include-ephemeral")
-	must.Equal(t, must.Get(e.cluster.Client().Get(t.Context(), "/beat")).Ephemeral(), true)
+	must.Equal(t, must.In(t).Get(e.cluster.Client().Get(t.Context(), "/beat")).Ephemeral(), true)
 	e.expect("undo 5 --include-ephemeral", 3, "has ended")
 	must.Equal(t, e.keys(), "/beat=up /k=permanent")
 }
@@ -190,7 +190,7 @@ func TestUndoKeepsAKeyWhoseEarlierValueIsGone(t *testing.T) {
 func TestUndoNeedsAPrefixFromAUserWhoCannotReadEverything(t *testing.T) {
 	t.Parallel()
 	e := newEditor(t, kvorumtest.User("alice", "alice", "/own/"))
-	must.Get(e.cluster.Client().Txn().Then(client.Put("/own/a", nil), client.Put("/secret", nil)).Commit(t.Context()))
+	must.In(t).Get(e.cluster.Client().Txn().Then(client.Put("/own/a", nil), client.Put("/secret", nil)).Commit(t.Context()))
 	e.as("alice").expect("undo 2", 1, "you may read /own/", " --dry-run 2 /own/\n")
 	e.as("alice").do("undo 2 /own/")
 	must.Equal(t, e.keys(), "/secret=")

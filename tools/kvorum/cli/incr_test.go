@@ -37,22 +37,22 @@ func TestIncr(t *testing.T) {
 		{"\n", "1", 1, "\n", "not a decimal integer"},
 		{"1", "1.5", 2, "1", "want a decimal integer"},
 	} {
-		must.Get(c.Delete(ctx, "/n"))
+		must.In(t).Get(c.Delete(ctx, "/n"))
 		if step.before != "" {
-			must.Get(c.Put(ctx, "/n", []byte(step.before)))
+			must.In(t).Get(c.Put(ctx, "/n", []byte(step.before)))
 		}
 		code, stdout, stderr := run(t, "", append([]string{"--server", cluster.URL(), "incr", "/n"}, strings.Fields(step.args)...)...)
-		after := string(must.Get(c.Get(ctx, "/n")).Value)
+		after := string(must.In(t).Get(c.Get(ctx, "/n")).Value)
 		if code != step.code || after != step.after || code == 0 && stdout != after+"\n" || !contains(stderr, step.stderr) {
 			t.Errorf("%+v: exit code %d, value %q, stdout %q, stderr %q", step, code, after, stdout, stderr)
 		}
 	}
 
-	for _, expiry := range []client.WriteOption{client.WithTTL(time.Hour), client.WithLease(must.Get(c.GrantLease(ctx, time.Hour)).ID)} {
-		must.Get(c.Put(ctx, "/n", []byte("1"), expiry))
-		before := must.Get(c.Get(ctx, "/n"))
+	for _, expiry := range []client.WriteOption{client.WithTTL(time.Hour), client.WithLease(must.In(t).Get(c.GrantLease(ctx, time.Hour)).ID)} {
+		must.In(t).Get(c.Put(ctx, "/n", []byte("1"), expiry))
+		before := must.In(t).Get(c.Get(ctx, "/n"))
 		run(t, "", "--server", cluster.URL(), "incr", "/n", "--note", "why")
-		if after := must.Get(c.Get(ctx, "/n")); string(after.Value) != "2" || after.TTL != before.TTL || after.Lease != before.Lease || after.Note != "why" {
+		if after := must.In(t).Get(c.Get(ctx, "/n")); string(after.Value) != "2" || after.TTL != before.TTL || after.Lease != before.Lease || after.Note != "why" {
 			t.Errorf("%+v became %+v", before, after)
 		}
 	}

@@ -37,7 +37,7 @@ func TestInterruptionIsNotATimeout(t *testing.T) {
 func TestInterruptionWhileConnecting(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	listener := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	listener := must.In(t).Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer listener.Close()
 	go func() {
 		if conn, err := listener.Accept(); err == nil {

@@ -11,7 +11,7 @@ import (
 func TestListFolders(t *testing.T) {
 	cluster := kvorumtest.Start(t)
 	for _, key := range []string{"/a", "/a/x/1", "/a/y", "/b/z"} {
-		must.Get(cluster.Client().Put(t.Context(), key, []byte("v")))
+		must.In(t).Get(cluster.Client().Put(t.Context(), key, []byte("v")))
 	}
 	for args, want := range map[string]string{
 		"":                    "KEY VALUE MOD CREATE VERSION /a v 2 2 1 /a/ (folder) - - - /b/ (folder) - - -",

@@ -26,7 +26,7 @@ func (e *editor) putForever(value string) {
 }
 
 func (e *editor) current(key string) client.KeyValue {
-	return must.Get(e.cluster.Client().GetAt(e.t.Context(), key, client.Moment{}))
+	return must.In(e.t).Get(e.cluster.Client().GetAt(e.t.Context(), key, client.Moment{}))
 }
 
 func TestEditsKeepNeverExpires(t *testing.T) {

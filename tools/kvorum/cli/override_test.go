@@ -9,7 +9,7 @@ import (
 )
 
 func (e *editor) isEphemeral(key string) bool {
-	return must.Get(e.cluster.Client().Get(e.t.Context(), key)).Ephemeral()
+	return must.In(e.t).Get(e.cluster.Client().Get(e.t.Context(), key)).Ephemeral()
 }
 
 func TestApplyTreatsAnOverrideAsAChange(t *testing.T) {

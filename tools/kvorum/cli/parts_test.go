@@ -60,7 +60,7 @@ func TestPartsReportAKeyThatWasAddedMeanwhile(t *testing.T) {
 			t.Parallel()
 			e := newEditor(t)
 			e.fill("/a/", api.MaxTxnOps)
-			add := sync.OnceFunc(func() { must.Get(e.cluster.Client().Put(t.Context(), "/a/new", nil, client.WithTTL(c.ttl))) })
+			add := sync.OnceFunc(func() { must.In(t).Get(e.cluster.Client().Put(t.Context(), "/a/new", nil, client.WithTTL(c.ttl))) })
 			var stderr strings.Builder
 			code := cli.Main(t.Context(), append([]string{"mv", "--parts", "/a/", "/b/"}, e.flags...), cli.Streams{Out: onWrite(add), Err: &stderr})
 			must.Equal(t, code, c.code)

@@ -31,7 +31,7 @@ func TestRefusalOfAPrefixCorrectsIt(t *testing.T) {
 	e.do("put /app/x 1", "put /apple/x 1", "put /app/x 2", "put /apple/x 2", "role add r")
 	e.follow(cli.ExitUsage, "revert", "--prefix", "/app", "--to", "3", "--note", "two words")
 	must.Equal(t, e.keys(), "/app/x=1 /apple/x=2")
-	must.Equal(t, must.Get(e.cluster.Client().Get(t.Context(), "/app/x")).Note, "two words")
+	must.Equal(t, must.In(t).Get(e.cluster.Client().Get(t.Context(), "/app/x")).Note, "two words")
 	e.follow(cli.ExitUsage, "undo", "--prefix", "6", "/app")
 	must.Equal(t, e.keys(), "/app/x=2 /apple/x=2")
 

@@ -74,7 +74,7 @@ func TestAuthApplyGivesUpWithoutProgress(t *testing.T) {
 func TestAuthApplyWarnsBeforeItRevokesARange(t *testing.T) {
 	t.Parallel()
 	c := kvorumtest.Start(t)
-	must.Get(c.Client().ChangeUsers(t.Context(), client.AddRole("app"),
+	must.In(t).Get(c.Client().ChangeUsers(t.Context(), client.AddRole("app"),
 		client.GrantSpan("app", client.MayRead, client.Interval("/a", "/m")), client.GrantSpan("app", client.MayRead, client.Prefix("/z/"))))
 	_, _, stderr := run(t, "roles: {app: }", "--server", c.URL(), "auth", "apply", "--dry-run", "-")
 	mustContain(t, stderr, "warning: stdin:1: the role app loses its permission for /a --to /m,")

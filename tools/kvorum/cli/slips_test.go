@@ -17,7 +17,7 @@ import (
 func TestCommandsKeepTheirArguments(t *testing.T) {
 	t.Setenv(programVariable, "1") // for the supervisor
 	c := kvorumtest.Start(t)
-	must.Get(c.Client().Put(t.Context(), "/a/k", []byte("v")))
+	must.In(t).Get(c.Client().Put(t.Context(), "/a/k", []byte("v")))
 	const refusal = "follows the command echo: put kvorum's flags first"
 	for line, want := range map[string]struct {
 		code           int
@@ -118,7 +118,7 @@ func TestEmptyVariablesAreNotSilent(t *testing.T) {
 	t.Chdir(t.TempDir())
 	must.OK(t, os.Mkdir("source", 0o700))
 	must.WriteFile(t, "source/k", "v")
-	must.Get(c.Client().Put(t.Context(), "/a/k", []byte("v")))
+	must.In(t).Get(c.Client().Put(t.Context(), "/a/k", []byte("v")))
 	for _, line := range []string{"user add --no-password u", "role add r", "cert init"} {
 		if code, _, stderr := run(t, "", strings.Fields(line)...); code != cli.ExitOK {
 			t.Fatal(stderr)

@@ -26,11 +26,11 @@ func TestCommandsOfScripts(t *testing.T) {
 		go func() { code <- cli.Main(ctx, strings.Fields(line), cli.Streams{Out: out, Err: io.Discard}) }()
 		return code
 	}
-	must.Get(c.Put(ctx, "/state", []byte("running")))
-	must.Get(c.Put(ctx, "/beat", nil, client.WithTTL(time.Hour)))
+	must.In(t).Get(c.Put(ctx, "/state", []byte("running")))
+	must.In(t).Get(c.Put(ctx, "/beat", nil, client.WithTTL(time.Hour)))
 	for range 3 {
-		lease := must.Get(c.GrantLease(ctx, time.Hour)).ID
-		must.Get(c.Put(ctx, fmt.Sprintf("/l/slots/%016x", uint64(lease)), []byte("limit=2"), client.WithLease(lease)))
+		lease := must.In(t).Get(c.GrantLease(ctx, time.Hour)).ID
+		must.In(t).Get(c.Put(ctx, fmt.Sprintf("/l/slots/%016x", uint64(lease)), []byte("limit=2"), client.WithLease(lease)))
 	}
 	for _, want := range []struct {
 		line string
@@ -59,14 +59,14 @@ func TestCommandsOfScripts(t *testing.T) {
 			return code == cli.ExitNo
 		})
 	}
-	must.Get(c.Txn().Then(client.Put("/new", nil), client.Put("/state", []byte("done")), client.Delete("/beat")).Commit(ctx))
+	must.In(t).Get(c.Txn().Then(client.Put("/new", nil), client.Put("/state", []byte("done")), client.Delete("/beat")).Commit(ctx))
 
 	for _, line := range []string{"watch --initial /state", "elect --follow /nobody"} {
 		r, w, err := os.Pipe()
 		must.OK(t, err)
 		defer w.Close()
 		waiting[line] = start(line, w)
-		must.Get(bufio.NewReader(r).ReadString('\n'))
+		must.In(t).Get(bufio.NewReader(r).ReadString('\n'))
 		must.OK(t, r.Close())
 	}
 	for line, ended := range waiting {

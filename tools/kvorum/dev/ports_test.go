@@ -32,7 +32,7 @@ func TestSavedPortOfAnotherClusterIsReplaced(t *testing.T) {
 	var other freeport.Set
 	defer other.Close()
 	l := open(t, opts)
-	l.ports[0].Peer = must.Get(other.Choose())
+	l.ports[0].Peer = must.In(t).Get(other.Choose())
 	must.OK(t, l.save())
 	if port := open(t, opts).ports[0].Peer; port == l.ports[0].Peer {
 		t.Errorf("the node keeps port %d", port)

@@ -17,7 +17,7 @@ import (
 func TestSecure(t *testing.T) {
 	var ports freeport.Set
 	defer ports.Close()
-	dir, unusedPort := t.TempDir(), must.Get(ports.Choose())
+	dir, unusedPort := t.TempDir(), must.In(t).Get(ports.Choose())
 	if l := open(t, options{dataDir: dir, nodes: 1, fanouts: 1, etcdPort: unusedPort, clientHost: "127.0.0.1"}); l.tlsFlags("node-1") != nil || strings.Contains(l.announce(), "tls:") {
 		t.Error("TLS without --secure")
 	}

@@ -26,10 +26,10 @@ func onSlowDisk(t *testing.T, opts ...client.Option) (*harness.Cluster, *client.
 	p.Start()
 	ctx, writer := waittest.Context(t), c.Client()
 	c.AwaitPut("a write", writer, "/a", []byte("old"))
-	cl := must.Get(client.Connect(ctx, writer.Conn().ConnectedUrl(), opts...))
+	cl := must.In(t).Get(client.Connect(ctx, writer.Conn().ConnectedUrl(), opts...))
 	t.Cleanup(cl.Close)
 	disk.SetDelay(0, 2*time.Second)
-	return c, cl, must.Get(writer.Put(ctx, "/a", []byte("new"))).Revision
+	return c, cl, must.In(t).Get(writer.Put(ctx, "/a", []byte("new"))).Revision
 }
 
 // withoutDeadline returns a context that ends a hung test, but does not replace a client's timeout.
@@ -50,7 +50,7 @@ func TestPhysicalCompactionOnASlowDisk(t *testing.T) {
 func TestEtcdCompactionOnASlowDisk(t *testing.T) {
 	t.Parallel()
 	c, _, revision := onSlowDisk(t)
-	etcd := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
+	etcd := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd}))
 	t.Cleanup(func() { _ = etcd.Close() })
 	must.OK(t, must.Err(etcd.Compact(withoutDeadline(t), revision, clientv3.WithCompactPhysical())))
 }
@@ -59,9 +59,9 @@ func TestDefragmentationOnASlowDisk(t *testing.T) {
 	t.Parallel()
 	c, cl, _ := onSlowDisk(t, client.Timeout(4*time.Second))
 	ctx := withoutDeadline(t)
-	applied := must.Get(cl.Status(ctx)).GetAppliedIndex()
+	applied := must.In(t).Get(cl.Status(ctx)).GetAppliedIndex()
 	must.OK(t, must.Err(cl.Defragment(ctx, c.Nodes[0].Name)))
-	if checkpoint := must.Get(cl.Status(ctx)).GetCheckpointIndex(); checkpoint < applied {
+	if checkpoint := must.In(t).Get(cl.Status(ctx)).GetCheckpointIndex(); checkpoint < applied {
 		t.Errorf("the defragmentation ended at checkpoint %d, before index %d", checkpoint, applied)
 	}
 }

@@ -52,7 +52,7 @@ func TestMissingCredentials(t *testing.T) {
 	a := newAccount(t)
 	refused := func(name string) {
 		t.Helper()
-		err := a.list(open())
+		err := a.list(open(t))
 		if !errors.Is(err, objstore.ErrRemote) || !strings.Contains(err.Error(), "no S3 credentials") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -70,10 +70,10 @@ func TestMissingCredentials(t *testing.T) {
 func TestCredentialsFile(t *testing.T) {
 	a := newAccount(t)
 	a.file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_access_key_id = old\naws_secret_access_key = a#b;c\n")
-	s := open()
+	s := open(t)
 	a.accept("old")
 	must.OK(t, a.list(s))
-	if secret := must.Get(s.credentials.Retrieve(t.Context())).SecretAccessKey; secret != "a#b;c" {
+	if secret := must.In(t).Get(s.credentials.Retrieve(t.Context())).SecretAccessKey; secret != "a#b;c" {
 		t.Errorf("the secret is %q", secret)
 	}
 	a.file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_access_key_id = new\naws_secret_access_key = x\n")
@@ -89,9 +89,9 @@ func TestCredentialProcess(t *testing.T) {
 	must.OK(t, os.WriteFile(program, []byte(script), 0o700))
 	a.file("AWS_CONFIG_FILE", fmt.Sprintf("[default]\ncredential_process = %q  \"the backup\" more\n", program))
 	a.accept("process")
-	must.OK(t, a.list(open()))
+	must.OK(t, a.list(open(t)))
 	t.Setenv("PATH", a.dir) // no shell, as in the container image
-	must.OK(t, a.list(open()))
+	must.OK(t, a.list(open(t)))
 }
 
 func TestWebIdentity(t *testing.T) {
@@ -107,7 +107,7 @@ func TestWebIdentity(t *testing.T) {
 		must.OK(t, os.Unsetenv("AWS_ENDPOINT_URL_STS")) // s3test.Use restores it
 		t.Setenv("AWS_ROLE_ARN", role)
 		a.file("AWS_WEB_IDENTITY_TOKEN_FILE", "pod")
-		s := open()
+		s := open(t)
 		a.accept("pod")
 		must.OK(t, a.list(s))
 		a.file("AWS_WEB_IDENTITY_TOKEN_FILE", "renewed")
@@ -128,7 +128,7 @@ func TestRoleOfAProfile(t *testing.T) {
 			_, _ = fmt.Fprint(w, `<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>role</AccessKeyId><SecretAccessKey>x</SecretAccessKey>`+
 				`<SessionToken>x</SessionToken><Expiration>2199-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`)
 		}))
-	if c, err := open().credentials.Retrieve(t.Context()); c.AccessKeyID != "role" {
+	if c, err := open(t).credentials.Retrieve(t.Context()); c.AccessKeyID != "role" {
 		t.Errorf("the access key is %q: %v", c.AccessKeyID, err)
 	}
 }
@@ -150,8 +150,8 @@ func TestAddressing(t *testing.T) {
 	} {
 		a.file("AWS_CONFIG_FILE", "[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n[services own]\ns3 =\n  endpoint_url = "+c.endpoint+"\n")
 		t.Setenv(addressingVariable, c.style)
-		o, bucket, region := open().api.Options(), s3test.Bucket, "eu-west-1"
-		endpoint := must.Get(o.EndpointResolverV2.ResolveEndpoint(t.Context(),
+		o, bucket, region := open(t).api.Options(), s3test.Bucket, "eu-west-1"
+		endpoint := must.In(t).Get(o.EndpointResolverV2.ResolveEndpoint(t.Context(),
 			awss3.EndpointParameters{Bucket: &bucket, Region: &region, Endpoint: o.BaseEndpoint, ForcePathStyle: &o.UsePathStyle}))
 		if got := endpoint.URI.String(); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
@@ -192,7 +192,7 @@ func TestEndpointOfAProfile(t *testing.T) {
 		t.Setenv("AWS_PROFILE", "own")
 		a.file("AWS_CONFIG_FILE", text)
 		a.file("AWS_SHARED_CREDENTIALS_FILE", "[own]\nretry_mode = standard\n[user]\naws_access_key_id = user\naws_secret_access_key = x\n")
-		s := open()
+		s := open(t)
 		got, region := aws.ToString(s.api.Options().BaseEndpoint), *s.region.Load()
 		if got != "http://127.0.0.1:1" || region == "wrong" {
 			t.Errorf("the endpoint is %q, and the region %s, with:\n%s", got, region, text)
@@ -215,7 +215,7 @@ func TestSettingsOfEarlierReleases(t *testing.T) {
 			scope := "/" + os.Getenv("AWS_REGION") + "/s3/"
 			server.Inject(s3test.When(func(r *http.Request) bool { return !strings.Contains(r.Header.Get("Authorization"), scope) },
 				s3test.Refuse(http.StatusForbidden, "SignatureDoesNotMatch")))
-			must.OK(t, must.Err(open().List(t.Context())))
+			must.OK(t, must.Err(open(t).List(t.Context())))
 		})
 	}
 }
@@ -238,7 +238,7 @@ func TestServerSideEncryption(t *testing.T) {
 		}
 		next.ServeHTTP(w, r)
 	})
-	must.OK(t, errors.Join(objstore.Put(t.Context(), open(), "small", random(1)), objstore.Put(t.Context(), open(), "large", random(partBytes+1))))
+	must.OK(t, errors.Join(objstore.Put(t.Context(), open(t), "small", random(1)), objstore.Put(t.Context(), open(t), "large", random(partBytes+1))))
 	if encrypted.Load() != 2 {
 		t.Errorf("%d requests asked for encryption, want one for each object", encrypted.Load())
 	}
@@ -268,8 +268,8 @@ func TestRegionInAnErrorDocument(t *testing.T) {
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = fmt.Fprint(w, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>private</Region></Error>")
 		}))
-	must.OK(t, objstore.Put(t.Context(), open(), "x", []byte("data")))
-	if got, err := get(t.Context(), open(), "x"); string(got) != "data" {
+	must.OK(t, objstore.Put(t.Context(), open(t), "x", []byte("data")))
+	if got, err := get(t.Context(), open(t), "x"); string(got) != "data" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

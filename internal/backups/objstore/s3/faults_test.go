@@ -54,7 +54,7 @@ func TestCommittedObjectExists(t *testing.T) {
 		"truncated":               {large[:9], "", truncate, false},
 	} {
 		server.Inject(denying(c.denied, s3test.When(once(isCommit), c.fault)))
-		s := open()
+		s := open(t)
 		err := objstore.Put(t.Context(), s, name, c.data)
 		stored, _ := server.Backend.Get(s.prefix + name)
 		if c.saved && (err != nil || !bytes.Equal(stored, c.data)) || !c.saved && !errors.Is(err, objstore.ErrRemote) {
@@ -64,7 +64,7 @@ func TestCommittedObjectExists(t *testing.T) {
 }
 
 func TestCutListingIsRepeated(t *testing.T) {
-	server, s := s3test.Use(t), open()
+	server, s := s3test.Use(t), open(t)
 	must.OK(t, objstore.Put(t.Context(), s, "x", []byte("x")))
 	for n := 0; n < 600; n += 13 {
 		server.Inject(s3test.When(once(isAny), s3test.CutReply(n)))
@@ -75,7 +75,7 @@ func TestCutListingIsRepeated(t *testing.T) {
 }
 
 func TestOutageIsOutlasted(t *testing.T) {
-	server, s, data := s3test.Use(t), open(), random(3000)
+	server, s, data := s3test.Use(t), open(t), random(3000)
 	var log bytes.Buffer
 	s.Log = slog.New(slog.NewTextHandler(&log, nil))
 	var requests atomic.Int64
@@ -88,7 +88,7 @@ func TestOutageIsOutlasted(t *testing.T) {
 		}
 	})
 	must.OK(t, objstore.Put(t.Context(), s, "x", data))
-	if !bytes.Equal(must.Get(get(t.Context(), s, "x")), data) || !strings.Contains(log.String(), "waiting for the object store") {
+	if !bytes.Equal(must.In(t).Get(get(t.Context(), s, "x")), data) || !strings.Contains(log.String(), "waiting for the object store") {
 		t.Errorf("the object differs, or the wait is not in the log:\n%s", &log)
 	}
 }
@@ -96,13 +96,13 @@ func TestOutageIsOutlasted(t *testing.T) {
 func TestStoreThatNeverAnsweredIsNotAwaited(t *testing.T) {
 	var requests atomic.Int64
 	s3test.Use(t).Inject(s3test.When(func(*http.Request) bool { return requests.Add(1) <= attemptsMax }, s3test.LoseResponse))
-	if _, err := open().List(t.Context()); !errors.Is(err, objstore.ErrRemote) {
+	if _, err := open(t).List(t.Context()); !errors.Is(err, objstore.ErrRemote) {
 		t.Errorf("after %d requests: %v", requests.Load(), err)
 	}
 }
 
 func TestOnlyNewBytesAreProgress(t *testing.T) {
-	server, s := s3test.Use(t), open()
+	server, s := s3test.Use(t), open(t)
 	var calls atomic.Int64
 	s.Progress, s.outageMax = func() { calls.Add(1) }, 0
 	server.Inject(s3test.When(isCommit, s3test.Refuse(http.StatusServiceUnavailable, "SlowDown")))
@@ -120,9 +120,9 @@ func TestEndpointWithAPath(t *testing.T) {
 	endpoint := os.Getenv("AWS_ENDPOINT_URL_S3")
 	for _, path := range []string{"/storage/v1", "/storage/v1/"} {
 		t.Setenv("AWS_ENDPOINT_URL_S3", endpoint+path)
-		s := open()
+		s := open(t)
 		must.OK(t, objstore.Put(t.Context(), s, "x", []byte(path)))
-		if string(must.Get(get(t.Context(), s, "x"))) != path || len(must.Get(s.List(t.Context()))) != 1 {
+		if string(must.In(t).Get(get(t.Context(), s, "x"))) != path || len(must.In(t).Get(s.List(t.Context()))) != 1 {
 			t.Errorf("%s: the object is not read or listed", path)
 		}
 		must.OK(t, s.Remove(t.Context(), "x"))
@@ -130,7 +130,7 @@ func TestEndpointWithAPath(t *testing.T) {
 }
 
 func TestFailureBesideOtherUploadsIsNoOutage(t *testing.T) {
-	server, s := s3test.Use(t), open()
+	server, s := s3test.Use(t), open(t)
 	var attempts atomic.Int64
 	isBase := func(r *http.Request) bool { return isCommit(r) && strings.HasSuffix(r.URL.Path, "/base") }
 	server.Inject(s3test.When(isBase, func(w http.ResponseWriter, r *http.Request, next http.Handler) {

@@ -20,8 +20,8 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/s3test"
 )
 
-func open() *Store {
-	s := must.Get(New(context.Background(), URL{s3test.Bucket, "a b+c/d%"}))
+func open(t testing.TB) *Store {
+	s := must.In(t).Get(New(context.Background(), URL{s3test.Bucket, "a b+c/d%"}))
 	s.Log = slog.New(slog.DiscardHandler)
 	s.backoffMax = time.Millisecond
 	return s
@@ -52,11 +52,11 @@ func unfinished(t *testing.T, s objstore.Store) (n int) {
 func TestStoreContract(t *testing.T) {
 	s3test.Use(t)
 	ctx, large := t.Context(), random(partBytes+1)
-	for _, s := range []objstore.Store{open(), objstore.Dir(t.TempDir())} {
+	for _, s := range []objstore.Store{open(t), objstore.Dir(t.TempDir())} {
 		for name, data := range map[string][]byte{"small": large[:100], "large": large} {
-			winner, loser := must.Get(s.Create(ctx, name)), must.Get(s.Create(ctx, name))
-			must.Get(winner.Write(data))
-			must.Get(loser.Write(append([]byte("other"), data...)))
+			winner, loser := must.In(t).Get(s.Create(ctx, name)), must.In(t).Get(s.Create(ctx, name))
+			must.In(t).Get(winner.Write(data))
+			must.In(t).Get(loser.Write(append([]byte("other"), data...)))
 			if _, err := get(ctx, s, name); !errors.Is(err, fs.ErrNotExist) {
 				t.Fatalf("%s before the commit: %v", s.Path(name), err)
 			}
@@ -65,12 +65,12 @@ func TestStoreContract(t *testing.T) {
 			}
 			winner.Abandon()
 			loser.Abandon()
-			if _, err := s.Create(ctx, name); !errors.Is(err, fs.ErrExist) || !bytes.Equal(must.Get(get(ctx, s, name)), data) || unfinished(t, s) != 0 {
+			if _, err := s.Create(ctx, name); !errors.Is(err, fs.ErrExist) || !bytes.Equal(must.In(t).Get(get(ctx, s, name)), data) || unfinished(t, s) != 0 {
 				t.Fatalf("%s is not the winner's alone: %v", s.Path(name), err)
 			}
 		}
-		killed := must.Get(s.Create(ctx, "killed"))
-		must.Get(killed.Write(large))
+		killed := must.In(t).Get(s.Create(ctx, "killed"))
+		must.In(t).Get(killed.Write(large))
 		if n := unfinished(t, s); n != 1 {
 			t.Fatalf("%d unfinished uploads, want 1", n)
 		}
@@ -79,14 +79,14 @@ func TestStoreContract(t *testing.T) {
 		}
 		killed.Abandon()
 		must.OK(t, errors.Join(s.Remove(ctx, "large"), s.Remove(ctx, "large")))
-		if got := fmt.Sprint(must.Get(s.List(ctx))); got != "[{small 100}]" {
+		if got := fmt.Sprint(must.In(t).Get(s.List(ctx))); got != "[{small 100}]" {
 			t.Errorf("%s has %s", s.Path(""), got)
 		}
 	}
 }
 
 func TestListHasAllPages(t *testing.T) {
-	server, s := s3test.Use(t), open()
+	server, s := s3test.Use(t), open(t)
 	const objects = 2100
 	for i := range objects {
 		must.OK(t, server.Backend.Put(fmt.Sprintf("%s%04d", s.prefix, i), []byte("x")))
@@ -94,7 +94,7 @@ func TestListHasAllPages(t *testing.T) {
 	for _, other := range []string{s.prefix + "below/x", strings.TrimSuffix(s.prefix, "/") + "2/x"} {
 		must.OK(t, server.Backend.Put(other, []byte("x")))
 	}
-	if all := must.Get(s.List(t.Context())); len(all) != objects || all[objects-1].Name != "2099" {
+	if all := must.In(t).Get(s.List(t.Context())); len(all) != objects || all[objects-1].Name != "2099" {
 		t.Fatalf("%d objects, want %d", len(all), objects)
 	}
 	server.Inject(s3test.When(func(r *http.Request) bool { return r.URL.Query().Has("continuation-token") }, s3test.Refuse(403, "AccessDenied")))
@@ -115,7 +115,7 @@ func once(match func(*http.Request) bool) func(*http.Request) bool {
 }
 
 func TestUploadUnderFaults(t *testing.T) {
-	server, s, data := s3test.Use(t), open(), random(partBytes+1)
+	server, s, data := s3test.Use(t), open(t), random(partBytes+1)
 	conditional := func(r *http.Request) bool { return r.Header.Get("If-None-Match") == "*" }
 	for _, size := range []int{100, len(data)} {
 		for name, fault := range map[string]s3test.Fault{
@@ -125,21 +125,21 @@ func TestUploadUnderFaults(t *testing.T) {
 			"write only":    s3test.When(func(r *http.Request) bool { return r.Method == http.MethodHead }, s3test.Refuse(403, "AccessDenied")),
 		} {
 			server.Inject(fault)
-			s := open() // a store remembers that there are no conditions
-			if err := objstore.Put(t.Context(), s, name, data[:size]); err != nil || !bytes.Equal(must.Get(get(t.Context(), s, name)), data[:size]) {
+			s := open(t) // a store remembers that there are no conditions
+			if err := objstore.Put(t.Context(), s, name, data[:size]); err != nil || !bytes.Equal(must.In(t).Get(get(t.Context(), s, name)), data[:size]) {
 				t.Errorf("%s, %d bytes: %v", name, size, err)
 			}
 			s.Remove(t.Context(), name)
 		}
 	}
 	server.Inject(s3test.When(func(r *http.Request) bool { return r.URL.Query().Get("partNumber") == "1" }, s3test.Refuse(403, "AccessDenied")))
-	if err := objstore.Put(t.Context(), s, "partial", data); !errors.Is(err, objstore.ErrRemote) || len(must.Get(s.List(t.Context()))) != 0 || unfinished(t, s) != 0 {
+	if err := objstore.Put(t.Context(), s, "partial", data); !errors.Is(err, objstore.ErrRemote) || len(must.In(t).Get(s.List(t.Context()))) != 0 || unfinished(t, s) != 0 {
 		t.Errorf("a part is refused: %v", err)
 	}
 }
 
 func TestDownloadResumes(t *testing.T) {
-	server, s, data := s3test.Use(t), open(), random(100_000)
+	server, s, data := s3test.Use(t), open(t), random(100_000)
 	must.OK(t, objstore.Put(t.Context(), s, "x", data))
 	server.Inject(s3test.CutReply(15_000))
 	if got, err := get(t.Context(), s, "x"); err != nil || !bytes.Equal(got, data) {
@@ -153,9 +153,9 @@ func TestDownloadResumes(t *testing.T) {
 }
 
 func TestListingSkipsAnOldLockObject(t *testing.T) {
-	server, s := s3test.Use(t), open()
+	server, s := s3test.Use(t), open(t)
 	must.OK(t, server.Backend.Put(s.prefix+lockName, []byte("{}")))
-	must.Equal(t, len(must.Get(s.List(t.Context()))), 0)
+	must.Equal(t, len(must.In(t).Get(s.List(t.Context()))), 0)
 }
 
 func TestInvalidLocations(t *testing.T) {

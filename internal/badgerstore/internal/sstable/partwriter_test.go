@@ -55,7 +55,7 @@ func TestFailedPartFailsTheTable(t *testing.T) {
 
 // The null device takes writes and refuses to write them back, which shows when a table's file is asked to.
 func TestTableFilesAreWrittenBackBeforeTheirEnd(t *testing.T) {
-	null := must.Get(os.OpenFile(os.DevNull, os.O_RDWR, 0))
+	null := must.In(t).Get(os.OpenFile(os.DevNull, os.O_RDWR, 0))
 	defer null.Close()
 	refusal := errors.Unwrap(disk.WriteBack(null))
 	if refusal == nil {

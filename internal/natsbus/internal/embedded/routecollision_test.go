@@ -13,7 +13,7 @@ import (
 func TestOneSideOfALongLinkAcceptsRoutesLate(t *testing.T) {
 	start := func(routes ...string) *server.Server {
 		opts := &server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, Cluster: server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: server.RANDOM_PORT}}
-		s := must.Get(Start(opts, routes, NewLog(nil, nil), NewPassword(), &Guard{}))
+		s := must.In(t).Get(Start(opts, routes, NewLog(nil, nil), NewPassword(), &Guard{}))
 		t.Cleanup(s.Stop)
 		return s.NATS
 	}
@@ -24,7 +24,7 @@ func TestOneSideOfALongLinkAcceptsRoutesLate(t *testing.T) {
 		low, high = high, low
 	}
 	const far, newRoute = 400 * time.Millisecond, 1 << 20
-	established := must.Get(high.Routez(nil)).Routes[0].Rid
+	established := must.In(t).Get(high.Routez(nil)).Routes[0].Rid
 	for name, c := range map[string]struct{ got, want time.Duration }{
 		"the higher id":        {collisionDelay(high, low.ID(), newRoute, far), 2 * far},
 		"the lower id":         {collisionDelay(low, high.ID(), newRoute, far), 0},

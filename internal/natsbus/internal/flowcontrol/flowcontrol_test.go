@@ -28,7 +28,7 @@ func (b *bus) Check(c server.ClientAuthentication) bool {
 
 func start(t *testing.T, inboxShare int) *bus {
 	b := &bus{controller{owners: new(Owners), subscriptionsMax: 1 << 20, inboxShare: inboxShare}}
-	b.srv = must.Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: b}))
+	b.srv = must.In(t).Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: b}))
 	b.srv.Start()
 	t.Cleanup(b.srv.Shutdown)
 	if !b.srv.ReadyForConnections(waittest.Timeout) {
@@ -40,11 +40,11 @@ func start(t *testing.T, inboxShare int) *bus {
 // dial returns both ends of a new connection.
 func (b *bus) dial(t *testing.T, user string, opts ...nats.Option) (*nats.Conn, *connection) {
 	quiet := nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})
-	nc := must.Get(nats.Connect(b.srv.ClientURL(), append(opts, quiet, nats.UserInfo(user, ""), nats.Timeout(waittest.Timeout))...))
+	nc := must.In(t).Get(nats.Connect(b.srv.ClientURL(), append(opts, quiet, nats.UserInfo(user, ""), nats.Timeout(waittest.Timeout))...))
 	t.Cleanup(nc.Close)
 	b.owners.mu.Lock()
 	defer b.owners.mu.Unlock()
-	return nc, b.owners.connections[must.Get(nc.GetClientID())]
+	return nc, b.owners.connections[must.In(t).Get(nc.GetClientID())]
 }
 
 func eventually(t *testing.T, what string, ok func() bool) {
@@ -186,7 +186,7 @@ func TestPauseReading(t *testing.T) {
 	}
 	resume := make(chan struct{})
 	pause(func() bool { <-resume; return false })
-	sub := must.Get(nc.SubscribeSync("kvwatch.paused"))
+	sub := must.In(t).Get(nc.SubscribeSync("kvwatch.paused"))
 	subscribed := func() bool { return b.srv.GlobalAccount().SubscriptionInterest(sub.Subject) }
 	for range 100 {
 		must.OK(t, other.FlushTimeout(waittest.Timeout))

@@ -16,7 +16,7 @@ import (
 func (b *bus) subscribe(t *testing.T, nc *nats.Conn, prefix string, n int) (subs []*nats.Subscription, accepted int) {
 	before := b.srv.NumSubscriptions()
 	for i := range n {
-		subs = append(subs, must.Get(nc.ChanSubscribe(fmt.Sprint(prefix, i), make(chan *nats.Msg))))
+		subs = append(subs, must.In(t).Get(nc.ChanSubscribe(fmt.Sprint(prefix, i), make(chan *nats.Msg))))
 	}
 	must.OK(t, nc.FlushTimeout(waittest.Timeout))
 	return subs, int(b.srv.NumSubscriptions() - before)

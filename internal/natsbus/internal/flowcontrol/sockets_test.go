@@ -52,7 +52,7 @@ func TestFewDistantUploadersKeepTheirBuffers(t *testing.T) {
 func TestUploaderKeepsASmallSocketWhereMemoryIsScarce(t *testing.T) {
 	u := NewUploads(2<<20, func() int64 { return 0 })
 	u.scarce, u.sockets.roundTrip = true, func(net.Conn) time.Duration { return 0 }
-	srv := must.Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: servedLogin{u}}))
+	srv := must.In(t).Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: servedLogin{u}}))
 	srv.Start()
 	defer srv.Shutdown()
 	if !srv.ReadyForConnections(waittest.Timeout) {
@@ -63,10 +63,10 @@ func TestUploaderKeepsASmallSocketWhereMemoryIsScarce(t *testing.T) {
 		must.OK(t, nc.Publish("k", make([]byte, 1_000_000)))
 	}
 	must.OK(t, nc.FlushTimeout(waittest.Timeout))
-	client := srv.GetClient(must.Get(nc.GetClientID()))
-	must.OK(t, must.Get(natsx.Socket(client).(syscall.Conn).SyscallConn()).Control(func(fd uintptr) {
+	client := srv.GetClient(must.In(t).Get(nc.GetClientID()))
+	must.OK(t, must.In(t).Get(natsx.Socket(client).(syscall.Conn).SyscallConn()).Control(func(fd uintptr) {
 		// Linux doubles the size that is set.
-		if size := must.Get(syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF)); size > 2*smallSocketBytes {
+		if size := must.In(t).Get(syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF)); size > 2*smallSocketBytes {
 			t.Errorf("the socket's buffer has %d bytes", size)
 		}
 	}))

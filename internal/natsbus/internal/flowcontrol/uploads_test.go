@@ -38,7 +38,7 @@ func TestUploaderNeedNotAnswerPingsUntilItsTurn(t *testing.T) {
 	u := NewUploads(size, func() int64 { return 0 })
 	turn := u.turns.TryBegin(fair.Sender{}, size)
 	turn.Arrived(size)
-	srv := must.Get(server.NewServer(&server.Options{
+	srv := must.In(t).Get(server.NewServer(&server.Options{
 		Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: turnLogin{u},
 		PingInterval: 15 * time.Millisecond, MaxPingsOut: pingsMax,
 	}))
@@ -48,12 +48,12 @@ func TestUploaderNeedNotAnswerPingsUntilItsTurn(t *testing.T) {
 	if !srv.ReadyForConnections(waittest.Timeout) {
 		t.Fatal("the server has not started")
 	}
-	conn := must.Get(net.Dial("tcp", srv.Addr().String()))
+	conn := must.In(t).Get(net.Dial("tcp", srv.Addr().String()))
 	defer conn.Close()
 	must.OK(t, conn.SetDeadline(time.Now().Add(waittest.Timeout)))
 	lines := bufio.NewScanner(conn)
 	lines.Scan() // INFO
-	must.Get(fmt.Fprintf(conn, "CONNECT {\"verbose\":false}\r\nPUB k %d\r\nvalue", size))
+	must.In(t).Get(fmt.Fprintf(conn, "CONNECT {\"verbose\":false}\r\nPUB k %d\r\nvalue", size))
 	for i := range pingsMax + 2 {
 		if !lines.Scan() || lines.Text() != "PING" {
 			t.Fatalf("after %d pings: %q, %v", i, lines.Text(), lines.Err())
@@ -80,7 +80,7 @@ func TestOnlyServedRequestsKeepTheirTurns(t *testing.T) {
 	const size = 100_000
 	u := NewUploads(100*size, func() int64 { return 0 })
 	defer u.unanswered.poll(time.Now().Add(time.Hour)) // releases what is left, which ends the polling
-	srv := must.Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: servedLogin{u}}))
+	srv := must.In(t).Get(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, CustomClientAuthentication: servedLogin{u}}))
 	srv.Start()
 	defer srv.Shutdown()
 	if !srv.ReadyForConnections(waittest.Timeout) {
@@ -88,7 +88,7 @@ func TestOnlyServedRequestsKeepTheirTurns(t *testing.T) {
 	}
 	for want, subject := range []string{"misaddressed", "served"} {
 		nc := connect.NATS(t, srv.ClientURL())
-		must.Get(nc.SubscribeSync("inbox"))
+		must.In(t).Get(nc.SubscribeSync("inbox"))
 		must.OK(t, nc.PublishRequest(subject, "inbox", make([]byte, size)))
 		must.OK(t, nc.Flush())
 		must.OK(t, nc.Flush()) // the turn is handed over before the next read

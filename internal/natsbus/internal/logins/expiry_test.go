@@ -32,16 +32,16 @@ func (e *expiring) Check(c server.ClientAuthentication) bool {
 
 func TestExpiries(t *testing.T) {
 	e := &expiring{logins: make(chan int)}
-	e.srv = must.Get(server.NewServer(&server.Options{DontListen: true, NoSigs: true, CustomClientAuthentication: e, AuthTimeout: waittest.Timeout.Seconds()}))
+	e.srv = must.In(t).Get(server.NewServer(&server.Options{DontListen: true, NoSigs: true, CustomClientAuthentication: e, AuthTimeout: waittest.Timeout.Seconds()}))
 	e.srv.Start()
 	defer e.srv.Shutdown()
 	connect := func() net.Conn {
-		conn := must.Get(e.srv.InProcessConn())
+		conn := must.In(t).Get(e.srv.InProcessConn())
 		go io.Copy(io.Discard, conn)
 		return conn
 	}
 	logIn := func(conn net.Conn, lasts string) (timers int) {
-		must.Get(fmt.Fprintf(conn, `CONNECT {"verbose":false,"user":%q}`+"\r\n", lasts))
+		must.In(t).Get(fmt.Fprintf(conn, `CONNECT {"verbose":false,"user":%q}`+"\r\n", lasts))
 		return <-e.logins
 	}
 	allClosed := func() bool { return e.srv.NumClients() == 0 }

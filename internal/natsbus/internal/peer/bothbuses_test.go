@@ -22,11 +22,11 @@ var clientConfig = natsbus.ClientConfig{Name: "a", Listen: "127.0.0.1:0", RouteL
 // the client bus, all of a node's messages arrive, in order.
 func TestFloodOfClientsLeavesPeersAlone(t *testing.T) {
 	peers, sinks := peer.StartCluster(t, 2)
-	b := must.Get(natsbus.StartClient(clientConfig))
+	b := must.In(t).Get(natsbus.StartClient(clientConfig))
 	t.Cleanup(b.Close)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	flood, subscriber := connect.NATS(t, b.URL()), connect.NATS(t, b.URL())
-	must.Get(subscriber.Subscribe("flood", func(*nats.Msg) {}))
+	must.In(t).Get(subscriber.Subscribe("flood", func(*nats.Msg) {}))
 	must.OK(t, subscriber.Flush())
 	go func() {
 		defer close(stopped)

@@ -21,13 +21,13 @@ const patience = 3 * time.Minute
 
 // node starts a NATS server without routes, whose node reports a leader, and returns its URL.
 func node(t *testing.T, name string, leader func() string) string {
-	b := must.Get(natsbus.StartClient(natsbus.ClientConfig{Name: name, ClusterName: "kvorum", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", Secret: "secret"}))
+	b := must.In(t).Get(natsbus.StartClient(natsbus.ClientConfig{Name: name, ClusterName: "kvorum", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", Secret: "secret"}))
 	t.Cleanup(b.Close)
-	nc := must.Get(b.Service())
-	must.Get(nc.Subscribe(api.SubjectStatus+"."+name, func(m *nats.Msg) {
-		_ = m.Respond(must.Get(proto.Marshal(&kvpb.StatusResponse{Node: name, Leader: leader(), Members: []*kvpb.Member{{Reachable: true}, {}, {}}})))
+	nc := must.In(t).Get(b.Service())
+	must.In(t).Get(nc.Subscribe(api.SubjectStatus+"."+name, func(m *nats.Msg) {
+		_ = m.Respond(must.In(t).Get(proto.Marshal(&kvpb.StatusResponse{Node: name, Leader: leader(), Members: []*kvpb.Member{{Reachable: true}, {}, {}}})))
 	}))
-	must.Get(0, nc.FlushTimeout(patience))
+	must.In(t).Get(0, nc.FlushTimeout(patience))
 	return b.URL()
 }
 
@@ -38,7 +38,7 @@ func dial(url string) (*nats.Conn, error) { return nats.Connect(url, nats.Timeou
 // connect connects to the first URL.
 func connect(t *testing.T, urls ...string) (context.Context, *Monitor, *nats.Conn) {
 	m := New()
-	nc := must.Get(nats.Connect(strings.Join(urls, ","), nats.DontRandomize(), nats.Timeout(patience), m.Option))
+	nc := must.In(t).Get(nats.Connect(strings.Join(urls, ","), nats.DontRandomize(), nats.Timeout(patience), m.Option))
 	t.Cleanup(nc.Close)
 	return waittest.Context(t), m, nc
 }

@@ -45,7 +45,7 @@ func TestList(t *testing.T) {
 			prefixes[key[:i+1]] = true
 		}
 	}
-	if l := must.Get(list(t.Context(), s.client, "/a", "/c")); len(l.Entries) > 0 {
+	if l := must.In(t).Get(list(t.Context(), s.client, "/a", "/c")); len(l.Entries) > 0 {
 		t.Errorf("a page behind the prefix has %v", l.Entries)
 	}
 	for prefix := range prefixes {
@@ -101,7 +101,7 @@ func counted(keys map[string]bool, prefix string) (lines []string) {
 func TestMeasuringStopsWithItsContext(t *testing.T) {
 	s := start(t)
 	s.put("/a/x", "v")
-	l := must.Get(list(t.Context(), s.client, "/", ""))
+	l := must.In(t).Get(list(t.Context(), s.client, "/", ""))
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if l.measure(ended, s.client); l.Entries[0].Size != nil || !strings.Contains(l.Unmeasured, "in time") {

@@ -19,7 +19,7 @@ func TestConnectionOutlivesItsSessionWhileItIsHeld(t *testing.T) {
 	v := newVisitor(kvorumtest.Start(t).Connect(), "alice")
 	release := v.Hold()
 	v.leave()
-	must.Get(v.Put(t.Context(), "/k", nil))
+	must.In(t).Get(v.Put(t.Context(), "/k", nil))
 	release()
 	must.Equal(t, v.Conn().IsClosed(), true)
 }
@@ -31,8 +31,8 @@ func TestSessionGetsNoFullAccessWhenAuthenticationIsDisabled(t *testing.T) {
 	}}
 	defer vs.Close()
 	ctx, r := waittest.Context(t), httptest.NewRequest(http.MethodGet, "/", nil)
-	r.AddCookie(newCookie(r, must.Get(vs.begin(ctx, "alice", "secret")), 0))
-	v := must.Get(vs.Of(ctx, r))
+	r.AddCookie(newCookie(r, must.In(t).Get(vs.begin(ctx, "alice", "secret")), 0))
+	v := must.In(t).Get(vs.Of(ctx, r))
 	reconnectAfter := func(change func()) {
 		before := v.Conn().Stats().Reconnects
 		change()
@@ -40,9 +40,9 @@ func TestSessionGetsNoFullAccessWhenAuthenticationIsDisabled(t *testing.T) {
 	}
 
 	reconnectAfter(func() { must.OK(t, v.Conn().ForceReconnect()) })
-	must.Equal(t, must.Get(vs.Of(ctx, r)), v)
+	must.Equal(t, must.In(t).Get(vs.Of(ctx, r)), v)
 
-	reconnectAfter(func() { must.Get(cluster.Client().ChangeUsers(ctx, client.DisableUsers())) })
+	reconnectAfter(func() { must.In(t).Get(cluster.Client().ChangeUsers(ctx, client.DisableUsers())) })
 	if _, err := vs.Of(ctx, r); !errors.Is(err, client.ErrUnauthenticated) {
 		t.Errorf("the session after authentication was disabled: %v", err)
 	}

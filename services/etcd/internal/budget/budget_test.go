@@ -64,14 +64,14 @@ func budgeted(bytes int64) (*Budget, func(context.Context, ...int64) (any, error
 
 // send does with a response what gRPC does, and returns its bytes.
 func send(resp any) []byte {
-	buffers := must.Get(convert.NewCodec().Marshal(resp))
+	buffers := must.OrPanic(convert.NewCodec().Marshal(resp))
 	defer buffers.Free()
 	return buffers.Materialize()
 }
 
 func TestSentResponseNeedsNoCollection(t *testing.T) {
 	b, read := budgeted(oneRangeBytes)
-	resp := must.Get(read(t.Context(), 0))
+	resp := must.In(t).Get(read(t.Context(), 0))
 	if b.used.Load() == 0 {
 		t.Error("an unsent response is not charged")
 	}

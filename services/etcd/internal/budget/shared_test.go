@@ -17,7 +17,7 @@ import (
 func TestSharedValuesStayCharged(t *testing.T) {
 	const keys, largeValueBytes = protoparts.LongList, 4000
 	b := New(math.MaxInt64, patience)
-	resp := must.Get(b.Serve(t.Context(), nil, func(ctx context.Context, _ any) (any, error) {
+	resp := must.In(t).Get(b.Serve(t.Context(), nil, func(ctx context.Context, _ any) (any, error) {
 		kvs := slices.Repeat([]*mvccpb.KeyValue{{Value: make([]byte, largeValueBytes)}}, keys)
 		return &pb.RangeResponse{Kvs: kvs}, claimOf(ctx).Take(keys*largeValueBytes, keys, false)
 	}))

@@ -116,11 +116,11 @@ func (g gateway) expectOpen(want string) {
 func TestConnectionAboveTheLimitIsRefusedAndClosed(t *testing.T) {
 	withGateway(t, func(t *testing.T, g gateway) {
 		g.store.limit("ann", &kvpb.Limits{Connections: 1})
-		first := must.Get(g.connect("1", "ann"))
+		first := must.In(t).Get(g.connect("1", "ann"))
 		if must.Err(g.connect("2", "ann")) == nil {
 			t.Error("a second connection is accepted")
 		}
-		must.Get(g.connect("3", "bob"))
+		must.In(t).Get(g.connect("3", "bob"))
 		throttled := g.nextReport().Throttled
 		if len(throttled) != 1 || throttled[0].User != "ann" || throttled[0].Connections != 1 {
 			t.Errorf("the report has the refusals %v", throttled)
@@ -134,7 +134,7 @@ func TestConnectionAboveTheLimitIsRefusedAndClosed(t *testing.T) {
 func TestLowerLimitClosesTheNewestConnections(t *testing.T) {
 	withGateway(t, func(t *testing.T, g gateway) {
 		for _, address := range []string{"1", "2", "3", "4"} {
-			must.Get(g.connect(address, "ann"))
+			must.In(t).Get(g.connect(address, "ann"))
 		}
 		g.store.limit("ann", &kvpb.Limits{Connections: 2})
 		g.nextReport()
@@ -145,8 +145,8 @@ func TestLowerLimitClosesTheNewestConnections(t *testing.T) {
 func TestProxyCountsForNoUser(t *testing.T) {
 	withGateway(t, func(t *testing.T, g gateway) {
 		g.store.limit("ann", &kvpb.Limits{Connections: 1})
-		must.Get(g.connect("1", "ann"))
-		must.Get(g.Call(t.Context(), "1", "bob"))
+		must.In(t).Get(g.connect("1", "ann"))
+		must.In(t).Get(g.Call(t.Context(), "1", "bob"))
 		must.OK(t, must.Err(g.connect("2", "ann")))
 		must.OK(t, must.Err(g.Call(t.Context(), "1", "ann")))
 	})
@@ -157,7 +157,7 @@ func TestCallsDoNotEachAskTheNodes(t *testing.T) {
 		expectQuestions := func(want int) {
 			t.Helper()
 			for range 5 {
-				must.Get(g.Call(t.Context(), "1", "ann"))
+				must.In(t).Get(g.Call(t.Context(), "1", "ann"))
 			}
 			g.store.change(func() {
 				if g.store.identified != want {
@@ -178,8 +178,8 @@ func TestCallsDoNotEachAskTheNodes(t *testing.T) {
 
 func TestReportHasRatesAndClosesWhatTheNodesName(t *testing.T) {
 	withGateway(t, func(t *testing.T, g gateway) {
-		c := must.Get(g.connect("1", "ann"))
-		must.Get(c.Write(make([]byte, 100)))
+		c := must.In(t).Get(g.connect("1", "ann"))
+		must.In(t).Get(c.Write(make([]byte, 100)))
 		row := g.nextReport().Connections[0]
 		if row.User != "ann" || row.Address != "1" || row.Usage.Requests != 1 || row.Usage.SentBytes != 100 {
 			t.Errorf("the first report has %v", row)
@@ -189,7 +189,7 @@ func TestReportHasRatesAndClosesWhatTheNodesName(t *testing.T) {
 			t.Errorf("an idle connection has %v", idle)
 		}
 
-		must.Get(g.connect("2", "ann"))
+		must.In(t).Get(g.connect("2", "ann"))
 		unknown := usage.ID("g", 99)
 		g.store.change(func() { g.store.toClose = []string{row.Id, unknown} })
 		report := g.nextReport()
@@ -220,7 +220,7 @@ func (w *fakeWatches) Shed(n int, _ string) {
 
 // watch opens a stream on a new connection, and tries to create a number of watches in it.
 func (g gateway) watch(address, user string, n int) (*Stream, *fakeWatches) {
-	must.Get(g.connect(address, user))
+	must.In(g.t).Get(g.connect(address, user))
 	watches := &fakeWatches{}
 	stream := g.Watching(address, user, watches)
 	for range n {

@@ -30,7 +30,7 @@ func (oneWatch) Len() int { return 1 }
 func cutOff(t *testing.T, c net.Conn) {
 	t.Helper()
 	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	must.OK(t, must.Get(c.(*net.TCPConn).SyscallConn()).Control(func(fd uintptr) {
+	must.OK(t, must.In(t).Get(c.(*net.TCPConn).SyscallConn()).Control(func(fd uintptr) {
 		must.OK(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
 	}))
 }
@@ -41,11 +41,11 @@ func TestDeadConnectionsMakeRoom(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx, r := waittest.Context(t), New("g.etcd", limitedStore{limits: limits})
-			listener := r.Listen(must.Get(net.Listen("tcp", "127.0.0.1:0")))
+			listener := r.Listen(must.In(t).Get(net.Listen("tcp", "127.0.0.1:0")))
 			defer listener.Close()
 			watch := func() (client net.Conn, server *Conn, admitted bool) {
-				client = must.Get(net.Dial("tcp", listener.Addr().String()))
-				server = must.Get(listener.Accept()).(*Conn)
+				client = must.In(t).Get(net.Dial("tcp", listener.Addr().String()))
+				server = must.In(t).Get(listener.Accept()).(*Conn)
 				t.Cleanup(func() { client.Close(); server.Close() })
 				if _, err := r.Call(ctx, server.address, "token"); err != nil {
 					return client, server, false

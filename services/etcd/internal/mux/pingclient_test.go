@@ -36,19 +36,19 @@ func TestGoClientSendsFewPings(t *testing.T) {
 		split := NewSplit(listener, NewTerminator(nil, false, slog.New(slog.DiscardHandler)), new(Traffic))
 		server := grpc.NewServer(grpc.StaticStreamWindowSize(1 << 20))
 		grpc_health_v1.RegisterHealthServer(server, health.NewServer())
-		go func() { split.route(must.Get(listener.Accept())) }()
+		go func() { split.route(must.In(t).Get(listener.Accept())) }()
 		go func() { _ = server.Serve(split.GRPC) }()
 		defer server.Stop()
 
 		var pings atomic.Int64
-		client := must.Get(grpc.NewClient("passthrough:gateway", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		client := must.In(t).Get(grpc.NewClient("passthrough:gateway", grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 				c, err := listener.DialContext(ctx)
 				return pingCounter{c, &pings}, err
 			})))
 		defer client.Close()
 		for range 100 {
-			must.Get(grpc_health_v1.NewHealthClient(client).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{}))
+			must.In(t).Get(grpc_health_v1.NewHealthClient(client).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{}))
 			synctest.Wait()
 		}
 		if got := pings.Load(); got != 2 {

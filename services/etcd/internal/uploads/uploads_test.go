@@ -52,7 +52,7 @@ func (s *store) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, err
 
 // start serves a sender who has room for three large puts in progress, and for twenty that wait.
 func start(t *testing.T) *store {
-	loop := must.Get(mux.NewLoop(1<<30, 1<<30))
+	loop := must.In(t).Get(mux.NewLoop(1<<30, 1<<30))
 	s := &store{release: make(chan struct{}), conn: loop.Conn}
 	limit := &Limit{
 		Turns: fair.NewUploads(1 << 20), Waiting: fair.NewPool(20 * window),
@@ -155,7 +155,7 @@ func TestPutNearItsDeadlineIsServedIfNoneWaits(t *testing.T) {
 		l.cutoff.observe(time.Minute, false)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		must.Get(l.begin(ctx, valueBytes, window)).End()
+		must.In(t).Get(l.begin(ctx, valueBytes, window)).End()
 		if l.cutoff.observe(time.Millisecond, true); l.cutoff.missed(ctx) {
 			t.Error("a quick answer has not lowered the cutoff")
 		}
@@ -179,7 +179,7 @@ func TestQuickFailureKeepsTheCutoff(t *testing.T) {
 func TestPutNeedsExactlyOneRequest(t *testing.T) {
 	s := start(t)
 	for _, requests := range []int{0, 2} {
-		call := must.Get(s.conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName))
+		call := must.In(t).Get(s.conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName))
 		for range requests {
 			must.OK(t, call.SendMsg(&pb.PutRequest{}))
 		}
@@ -214,8 +214,8 @@ func TestUnreadJSONResponseHoldsNoTurn(t *testing.T) {
 	turns := fair.NewUploads(2 * valueBytes)
 	turns.TryBegin(fair.Named("unanswered"), valueBytes).Arrived(valueBytes)
 	LimitJSON(turns, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		must.Get(io.Copy(io.Discard, r.Body))
-		must.Get(w.Write([]byte("{")))
+		must.In(t).Get(io.Copy(io.Discard, r.Body))
+		must.In(t).Get(w.Write([]byte("{")))
 		if turns.TryBegin(fair.Named("other"), valueBytes) == nil {
 			t.Error("the request keeps its turn while its response is written")
 		}

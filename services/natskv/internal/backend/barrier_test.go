@@ -24,7 +24,7 @@ func TestPlainWritesKeepTheirOrderWithOthers(t *testing.T) {
 		b, _ := start(t, func(_ string, m *nats.Msg, done func(*nats.Msg)) bool {
 			var w kvpb.BucketWriteRequest
 			must.OK(t, proto.Unmarshal(m.Data, &w))
-			n := must.Get(strconv.Atoi(string(w.Value)))
+			n := must.In(t).Get(strconv.Atoi(string(w.Value)))
 			submitted++
 			atNode[fair.Inbox(m.Reply)] = append(atNode[fair.Inbox(m.Reply)], func() {
 				for i, earlier := range writes[:n] {

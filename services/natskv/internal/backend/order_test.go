@@ -34,7 +34,7 @@ func (s *faultyStore) answer(m *nats.Msg) *nats.Msg {
 		s.revision++
 		s.applied[id] = s.revision
 	}
-	return &nats.Msg{Data: must.Get(proto.Marshal(&kvpb.BucketWriteResponse{Revision: s.applied[id]}))}
+	return &nats.Msg{Data: must.OrPanic(proto.Marshal(&kvpb.BucketWriteResponse{Revision: s.applied[id]}))}
 }
 
 func (s *faultyStore) answerAll(m *message) *nats.Msg {
@@ -43,7 +43,7 @@ func (s *faultyStore) answerAll(m *message) *nats.Msg {
 		reply := s.answer(&nats.Msg{Header: c.header()})
 		batch.Parts = append(batch.Parts, kvpb.NewBatchPart("", reply.Header, reply.Data))
 	}
-	return &nats.Msg{Data: must.Get(proto.Marshal(&batch))}
+	return &nats.Msg{Data: must.OrPanic(proto.Marshal(&batch))}
 }
 
 // The test takes the place of Run. The leadership moves at random, messages overtake each other,
@@ -196,7 +196,7 @@ func (p *pipeline) sendNext() (writes int) {
 
 func (p *pipeline) answer(i int) {
 	batch := &kvpb.Batch{Parts: slices.Repeat([]*kvpb.BatchPart{{}}, len(p.sent[i].calls))}
-	p.receive(&nats.Msg{Subject: p.sent[i].msg.Reply, Data: must.Get(proto.Marshal(batch))})
+	p.receive(&nats.Msg{Subject: p.sent[i].msg.Reply, Data: must.OrPanic(proto.Marshal(batch))})
 }
 
 func TestPipelineContinuesAtANewLeader(t *testing.T) {

@@ -34,19 +34,19 @@ func TestDecodePage(t *testing.T) {
 		entry.ValueBytes = e.ValueBytes
 		want.entries = append(want.entries, &entry)
 	}
-	must.DeepEqual(t, must.Get(decodePage("b", must.Get(proto.Marshal(stored)))), want)
+	must.DeepEqual(t, must.In(t).Get(decodePage("b", must.In(t).Get(proto.Marshal(stored)))), want)
 }
 
 func TestDecodePageAllocatesOnlySubjects(t *testing.T) {
 	const entries = 1000
-	body := must.Get(proto.Marshal(pageOf(entries)))
-	if n := testing.AllocsPerRun(3, func() { must.Get(decodePage("b", body)) }); n > entries+10 {
+	body := must.In(t).Get(proto.Marshal(pageOf(entries)))
+	if n := testing.AllocsPerRun(3, func() { must.In(t).Get(decodePage("b", body)) }); n > entries+10 {
 		t.Errorf("%v allocations for %d entries", n, entries)
 	}
 }
 
 func FuzzDecodePage(f *testing.F) {
-	body := must.Get(proto.Marshal(pageOf(4)))
+	body := must.In(f).Get(proto.Marshal(pageOf(4)))
 	f.Add(body)
 	f.Add(body[:len(body)/2])
 	f.Add([]byte("\x12\x00"))

@@ -203,7 +203,7 @@ func (n *fakeNode) Do(ctx context.Context, r backend.Request, ask proto.Message)
 		return nil, err
 	}
 	n.change(func() { n.entriesRead += len(page.Entries) })
-	return &nats.Msg{Data: must.Get(proto.Marshal(&page))}, nil
+	return &nats.Msg{Data: must.In(n.t).Get(proto.Marshal(&page))}, nil
 }
 
 func (n *fakeNode) Go(r backend.Request, ask proto.Message, done func(*nats.Msg, error)) {
@@ -228,7 +228,7 @@ func (n *fakeNode) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nat
 			}
 		})
 		if len(page.Events) > 0 {
-			return &nats.Msg{Data: must.Get(proto.Marshal(page))}, nil
+			return &nats.Msg{Data: must.In(n.t).Get(proto.Marshal(page))}, nil
 		}
 		select {
 		case <-written:
@@ -240,7 +240,7 @@ func (n *fakeNode) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nat
 
 // create creates a consumer, and returns the answer to that request.
 func (n *fakeNode) create(name string, config jsapi.ConsumerConfig) (*jsapi.ConsumerInfo, error) {
-	body := must.Get(json.Marshal(map[string]any{"stream_name": "KV_b", "config": config}))
+	body := must.In(n.t).Get(json.Marshal(map[string]any{"stream_name": "KV_b", "config": config}))
 	var info *jsapi.ConsumerInfo
 	answer := errors.New("the request was not answered")
 	err := n.set.Create(ID{Bucket: "b", Name: name}, fair.Sender{}, requestInbox, body, func(i *jsapi.ConsumerInfo, err error) { info, answer = i, err })

@@ -49,7 +49,7 @@ func (s *Set) survives(c *consumer) bool {
 func TestLowerLimitLetsAListingFinish(t *testing.T) {
 	node := &limitedNode{room: 1}
 	s := limitedSet(node)
-	c := must.Get(s.count("a", 0))
+	c := must.In(t).Get(s.count("a", 0))
 	node.end(errors.New("lowered"))
 	if !s.survives(c) {
 		t.Fatal("the listing was cut short")
@@ -63,7 +63,7 @@ func TestLowerLimitLetsAListingFinish(t *testing.T) {
 		t.Errorf("its replacement: %v, with %v above the limit", err, s.overLimit)
 	}
 	node.room = 1
-	must.Get(s.count("a", 7))
+	must.In(t).Get(s.count("a", 7))
 }
 
 func TestReplacementWaitsForRoom(t *testing.T) {
@@ -74,7 +74,7 @@ func TestReplacementWaitsForRoom(t *testing.T) {
 	}
 	var c *consumer
 	for range overLimitMax {
-		c = must.Get(s.count("a", 7))
+		c = must.In(t).Get(s.count("a", 7))
 	}
 	if _, err := s.count("a", 7); !jsapi.ErrorOf(err).Has(jsapi.Unavailable) {
 		t.Errorf("one replacement too many: %v", err)
@@ -85,5 +85,5 @@ func TestReplacementWaitsForRoom(t *testing.T) {
 	if !s.survives(c) || node.room != 0 {
 		t.Error("the replacement has not taken the place")
 	}
-	must.Get(s.count("a", 7))
+	must.In(t).Get(s.count("a", 7))
 }

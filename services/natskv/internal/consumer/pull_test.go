@@ -13,7 +13,7 @@ import (
 func TestPullsEndWithTheRightStatus(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("a=1", "b=1", "c=1")
-		must.Get(n.create("p", jsapi.ConsumerConfig{}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{}))
 		n.expect()
 		n.pull("p", `{"batch":1,"max_bytes":5}`)
 		n.expect("Message Size Exceeds MaxBytes")
@@ -33,7 +33,7 @@ func TestPullsEndWithTheRightStatus(t *testing.T) {
 
 func TestPullGetsNothingThatWasPurgedBeforeIt(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
-		must.Get(n.create("p", jsapi.ConsumerConfig{}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{}))
 		n.pull("p", "1")
 		n.expect()
 		n.put("a=1")
@@ -50,7 +50,7 @@ func TestPullGetsNothingThatWasPurgedBeforeIt(t *testing.T) {
 func TestSlowListingMissesNoLaterEntry(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("a=1", "b=1")
-		must.Get(n.create("p", jsapi.ConsumerConfig{DeliverPolicy: jsapi.DeliverLastPerSubject}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{DeliverPolicy: jsapi.DeliverLastPerSubject}))
 		n.put("b=2")
 		n.put("b=3")
 		n.pull("p", "9")
@@ -64,7 +64,7 @@ func TestTiedEntriesAreSentOnceEach(t *testing.T) {
 		for _, e := range n.events {
 			e.Sub = 0
 		}
-		must.Get(n.create("p", jsapi.ConsumerConfig{}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{}))
 		for _, want := range []string{"a@2/2", "b@2/1", "c@2/0"} {
 			n.pull("p", "1")
 			n.expect(want)
@@ -80,7 +80,7 @@ func TestSeriesOfConsumersGetsThroughOneRevision(t *testing.T) {
 			t.Helper()
 			count++
 			name := fmt.Sprint("series_", count)
-			must.Get(n.create(name, jsapi.ConsumerConfig{DeliverPolicy: jsapi.DeliverFromSequence, StartSequence: 3}))
+			must.In(t).Get(n.create(name, jsapi.ConsumerConfig{DeliverPolicy: jsapi.DeliverFromSequence, StartSequence: 3}))
 			n.pull(name, `{"batch":1,"expires":1000000000}`)
 			n.expect(want)
 		}
@@ -100,7 +100,7 @@ func TestUnacknowledgedEntriesAreSentAgain(t *testing.T) {
 		n.put("a=1")
 		n.put("b=2")
 		n.put("c=3")
-		must.Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: time.Minute, MaxDeliver: 2}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: time.Minute, MaxDeliver: 2}))
 		n.pull("p", "9")
 		first := n.expect("a@2/2", "b@3/1", "c@4/0")
 		if !n.ack(first[0]) {
@@ -121,7 +121,7 @@ func TestEntryIsNotSentAgainWithoutPermission(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("secret=1")
 		// Without values, a second delivery reads nothing from the store, which would refuse it too.
-		must.Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: auditEvery / 4, HeadersOnly: true}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: auditEvery / 4, HeadersOnly: true}))
 		n.pull("p", "9")
 		n.expect("secret@2/0")
 		n.change(func() { n.denied = true })
@@ -135,7 +135,7 @@ func TestMaxAckPendingCountsOnlyEntriesThatExist(t *testing.T) {
 		n.put("a=1")
 		n.put("b=1")
 		n.put("c=1")
-		must.Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: time.Hour, MaxAckPending: 1}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: time.Hour, MaxAckPending: 1}))
 		n.pull("p", "9")
 		n.ack(n.expect("a@2/2")[0])
 		n.expect("b@3/1")
@@ -151,11 +151,11 @@ func TestAcknowledgementIsNotForASuccessor(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("a=1")
 		config := jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit}
-		must.Get(n.create("p", config))
+		must.In(t).Get(n.create("p", config))
 		n.pull("p", "1")
 		old := n.expect("a@2/0")[0]
 		must.OK(t, n.set.Delete(ID{Bucket: "b", Name: "p"}))
-		must.Get(n.create("p", config))
+		must.In(t).Get(n.create("p", config))
 		n.pull("p", "1")
 		n.expect("a@2/0")
 		if n.ack(old) {
@@ -167,7 +167,7 @@ func TestAcknowledgementIsNotForASuccessor(t *testing.T) {
 func TestInactiveConsumerEnds(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		id := ID{Bucket: "b", Name: "p"}
-		must.Get(n.create("p", jsapi.ConsumerConfig{Inactive: time.Minute}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{Inactive: time.Minute}))
 		time.Sleep(time.Minute - time.Second)
 		if n.set.Count("b") != 1 {
 			t.Fatal("the consumer has ended early")

@@ -29,7 +29,7 @@ func TestWatchSendsLastValuesAndThenChanges(t *testing.T) {
 		n.put("a=old")
 		n.put("a=1", "b=1")
 		n.put("c=1")
-		info := must.Get(n.watch(0))
+		info := must.In(t).Get(n.watch(0))
 		if info.Pending != 3 {
 			t.Errorf("%d entries are pending, want 3", info.Pending)
 		}
@@ -53,7 +53,7 @@ func TestInitialValuesAreOfOneRevision(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("a=1", "b=1", "c=1")
 		n.afterRead = func() { n.put("c=2") }
-		must.Get(n.watch(0))
+		must.In(t).Get(n.watch(0))
 		n.expect("a@2/2", "b@2/1", "c@2/0", "c@3/0")
 	})
 }
@@ -62,7 +62,7 @@ func TestStalledWatchCatchesUpFromTheStore(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		large := strings.Repeat("x", flowBytes)
 		n.put("a="+large, "b="+large)
-		must.Get(n.watch(0))
+		must.In(t).Get(n.watch(0))
 		request := n.expect("a@2/1", "FlowControl Request", "b@2/0")[1]
 		n.put("c=" + large[:fakeWindowBytes])
 		n.put("c=1")
@@ -88,7 +88,7 @@ func TestResumedWatchRepeatsOnlyWhatItsClientMayLack(t *testing.T) {
 			n.put("a=1")
 			n.put("b=1", "c=1")
 			n.put("d=1")
-			must.Get(n.watch(start))
+			must.In(t).Get(n.watch(start))
 			n.expect(want...)
 		})
 	}
@@ -111,7 +111,7 @@ func TestRepeatedRevisionIsSentInSmallSteps(t *testing.T) {
 					pairs = append(pairs, fmt.Sprintf("k%d=1", i))
 				}
 				n.put(pairs...)
-				must.Get(n.watch(c.start))
+				must.In(t).Get(n.watch(c.start))
 				var steps []int
 				for entries, request := n.takeEntries(); entries > 0; entries, request = n.takeEntries() {
 					steps = append(steps, entries)
@@ -158,7 +158,7 @@ func TestWatchEndsWithItsPermissionOrBucket(t *testing.T) {
 	} {
 		t.Run(name+", then a write", func(t *testing.T) {
 			withNode(t, func(t *testing.T, n *fakeNode) {
-				must.Get(n.watch(0))
+				must.In(t).Get(n.watch(0))
 				n.change(func() { end(n) })
 				n.put("secret=1")
 				n.expect("reset")
@@ -166,7 +166,7 @@ func TestWatchEndsWithItsPermissionOrBucket(t *testing.T) {
 		})
 		t.Run(name+" while idle", func(t *testing.T) {
 			withNode(t, func(t *testing.T, n *fakeNode) {
-				must.Get(n.watch(0))
+				must.In(t).Get(n.watch(0))
 				n.change(func() { end(n) })
 				time.Sleep(auditEvery)
 				n.expect("reset")
@@ -177,7 +177,7 @@ func TestWatchEndsWithItsPermissionOrBucket(t *testing.T) {
 
 func TestNodeWithoutLeaderSendsNoHeartbeats(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
-		must.Get(n.watch(0))
+		must.In(t).Get(n.watch(0))
 		time.Sleep(heartbeatEvery)
 		n.expect("Idle Heartbeat")
 		n.change(func() { n.cutOff = true })
@@ -191,7 +191,7 @@ func TestDeletedPushConsumerSendsNoStatus(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("a=1")
 		n.set.Interest("", watchInbox, true)
-		must.Get(n.create("p", jsapi.ConsumerConfig{DeliverSubject: watchInbox}))
+		must.In(t).Get(n.create("p", jsapi.ConsumerConfig{DeliverSubject: watchInbox}))
 		n.expect("a@2/0")
 		must.OK(t, n.set.Delete(ID{Bucket: "b", Name: "p"}))
 		n.expect()
@@ -206,7 +206,7 @@ func TestSlowWatchReadsEachEntryOnce(t *testing.T) {
 		for i := range entries {
 			n.put(fmt.Sprintf("%03d=%s", i, strings.Repeat("v", flowBytes/30)))
 		}
-		must.Get(n.watch(0))
+		must.In(t).Get(n.watch(0))
 		for delivered := 0; delivered < entries; {
 			synctest.Wait()
 			sent := n.sent

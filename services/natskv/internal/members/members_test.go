@@ -45,7 +45,7 @@ func TestSurveys(t *testing.T) {
 		want := func(replicas int, want string, wait time.Duration) {
 			t.Helper()
 			began, got := time.Now(), ""
-			for _, p := range must.Get(s.Survey(t.Context())).Cluster(replicas).Replicas {
+			for _, p := range must.In(t).Get(s.Survey(t.Context())).Cluster(replicas).Replicas {
 				got += fmt.Sprintf("%s:%v:%d ", p.Name, p.Offline, p.Lag)
 			}
 			if waited := time.Since(began); got != want || waited != wait {
@@ -54,7 +54,7 @@ func TestSurveys(t *testing.T) {
 		}
 		want(3, "e:true:0 c:false:300 ", timeout)
 		want(7, "e:true:0 c:false:300 b:false:0 d:false:0 ", 0)
-		if used, limit := must.Get(s.Survey(t.Context())).Storage(); used != 5000 || limit != 6000 {
+		if used, limit := must.In(t).Get(s.Survey(t.Context())).Storage(); used != 5000 || limit != 6000 {
 			t.Errorf("the storage is %d of %d", used, limit)
 		}
 		time.Sleep(2 * reuseFor)

@@ -110,10 +110,10 @@ func TestPenaltyHoldsNothing(t *testing.T) {
 		if used := a.WriteBytes(); used != 0 {
 			t.Errorf("the delayed refusals hold %d bytes of the pool", used)
 		}
-		must.Get(a.admit("8", api.SubjectPut+"a", value))
-		must.Get(a.admit("7", api.SubjectGet+"a", ""))
+		must.In(t).Get(a.admit("8", api.SubjectPut+"a", value))
+		must.In(t).Get(a.admit("7", api.SubjectGet+"a", ""))
 		time.Sleep(2 * time.Second) // virtual
-		must.Get(a.admit("7", api.SubjectPut+"a", value))
+		must.In(t).Get(a.admit("7", api.SubjectPut+"a", value))
 	})
 }
 

@@ -35,9 +35,9 @@ func nodeWithKey(nkey string, revision uint64) *laggingNode {
 }
 
 func TestLaggingNodeAsksTheLeader(t *testing.T) {
-	bus := must.Get(natsbus.StartClient(natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"}))
+	bus := must.In(t).Get(natsbus.StartClient(natsbus.ClientConfig{Name: "one", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"}))
 	defer bus.Close()
-	nc, leader := must.Get(bus.Internal()), NewUsers(nodeWithKey("new", 5))
+	nc, leader := must.In(t).Get(bus.Internal()), NewUsers(nodeWithKey("new", 5))
 	for _, subject := range []string{stamp.SubjectUsers, stamp.ViaFanOut + stamp.SubjectUsers} {
 		n := nodeWithKey("old", 3)
 		users := NewUsers(n)
@@ -48,7 +48,7 @@ func TestLaggingNodeAsksTheLeader(t *testing.T) {
 		if err := login("old"); !errors.Is(err, ErrNotCaughtUp) {
 			t.Errorf("without a leader: %v", err)
 		}
-		sub := must.Get(nc.Subscribe(subject, func(m *nats.Msg) { must.OK(t, leader.Answer(m)) }))
+		sub := must.In(t).Get(nc.Subscribe(subject, func(m *nats.Msg) { must.OK(t, leader.Answer(m)) }))
 		for nkey, want := range map[string]api.Kind{"old": api.KindLoginFailed, "new": api.KindOf(nil)} {
 			var err error
 			waittest.Until(t, "the leader's answer", func() bool { err = login(nkey); return !errors.Is(err, ErrNotCaughtUp) })

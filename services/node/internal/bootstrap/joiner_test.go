@@ -45,7 +45,7 @@ func TestTakeOverEndsWhenAllMembersVanish(t *testing.T) {
 	v := cluster.NewView(cluster.Options{
 		Name: "a", Peers: peers, PeerListen: peers[0].Address, Secret: "the secret of this test", DataDir: t.TempDir(), Log: slog.New(slog.DiscardHandler),
 	})
-	j := joiner{view: v, peers: must.Get(v.StartPeers(ctx, discardInbox{})), incarnation: 1, heardAt: time.Now().Add(-contactTimeout)}
+	j := joiner{view: v, peers: must.In(t).Get(v.StartPeers(ctx, discardInbox{})), incarnation: 1, heardAt: time.Now().Add(-contactTimeout)}
 	defer j.peers.Close()
 	_, err := j.awaitElection(ctx, rules.Self{ID: v.NodeID, Incarnation: j.incarnation, Roster: v.Roster()})
 	if err == nil || !strings.HasPrefix(err.Error(), "no member responds") {

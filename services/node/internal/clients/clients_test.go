@@ -148,7 +148,7 @@ func TestLoweredLimits(t *testing.T) {
 	}
 	var ended []int
 	for i := range 4 {
-		must.Get(f.AdmitConsumer(app, "c", func(error) { ended = append(ended, i) }))
+		must.In(t).Get(f.AdmitConsumer(app, "c", func(error) { ended = append(ended, i) }))
 	}
 	if f.enforce() {
 		t.Error("it keeps looking although there are no limits")
@@ -176,7 +176,7 @@ func TestNewcomerIsRefused(t *testing.T) {
 	f := newFixture(&kvpb.Limits{Watches: 8})
 	f.connections = []natsbus.Traffic{{ID: 1, Principal: app}, {ID: 2, Principal: app, Watches: 5}}
 	for range 3 {
-		must.Get(f.AdmitConsumer(app, "c", func(error) { t.Error("a consumer has ended") }))
+		must.In(t).Get(f.AdmitConsumer(app, "c", func(error) { t.Error("a consumer has ended") }))
 	}
 	f.enforce()
 	f.connections[0].Watches++
@@ -259,7 +259,7 @@ func TestGatewayReports(t *testing.T) {
 	report := func(id string) *kvpb.GatewayRequest {
 		return &kvpb.GatewayRequest{Id: id, Connections: []*kvpb.ConnectionUsage{{Id: id + ":1", User: "admin"}}}
 	}
-	must.Get(f.Report(auth.Gateway, report("real.etcd")))
+	must.In(t).Get(f.Report(auth.Gateway, report("real.etcd")))
 	if _, err := f.Report(app, report("real.etcd")); err == nil {
 		t.Error("a user has replaced the report of a gateway")
 	}

@@ -22,7 +22,7 @@ func TestKeySets(t *testing.T) {
 		"a symmetric key":        {[]claims{{"kty": "oct", "k": x}}, 0, true},
 		"a key for key exchange": {[]claims{{"kty": "OKP", "crv": "X25519", "x": x}}, 0, true},
 	} {
-		keys, err := parseKeys(must.Get(json.Marshal(claims{"keys": c.set})))
+		keys, err := parseKeys(must.In(t).Get(json.Marshal(claims{"keys": c.set})))
 		if len(keys) != c.keys || (err == nil) != (c.keys > 0) || errors.Is(err, errNoKeys) != c.withdraws {
 			t.Errorf("%s: %d keys, %v", name, len(keys), err)
 		}

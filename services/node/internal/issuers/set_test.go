@@ -66,8 +66,8 @@ func TestSavedKeys(t *testing.T) {
 	t.Run("are removed if newer ones cannot be saved", func(t *testing.T) {
 		i := r.file.Load().byIssuer[a.URL]
 		i.keys = keys{}
-		unsavable := keys{all: must.Get(parseKeys(a.Keys())), fetched: time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)}
-		if err := i.save(unsavable); err == nil || must.Get(i.load()).all != nil {
+		unsavable := keys{all: must.In(t).Get(parseKeys(a.Keys())), fetched: time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)}
+		if err := i.save(unsavable); err == nil || must.In(t).Get(i.load()).all != nil {
 			t.Errorf("the withdrawn keys are still saved: %v", err)
 		}
 	})
@@ -113,7 +113,7 @@ func TestReloadKeepsKeys(t *testing.T) {
 		{a.Entry("a") + "  keys-file: " + must.TempFile(t, "keys.json", a.Keys()) + "\n", 0},
 	} {
 		must.WriteFile(t, r.path, c.entry)
-		if got := len(must.Get(r.read(r.file.Load())).byIssuer[a.URL].current().all); got != c.keys {
+		if got := len(must.In(t).Get(r.read(r.file.Load())).byIssuer[a.URL].current().all); got != c.keys {
 			t.Errorf("%d keys, want %d, for\n%s", got, c.keys, c.entry)
 		}
 	}

@@ -34,7 +34,7 @@ type running struct {
 
 func run(t *testing.T, file, dataDir string) running {
 	t.Helper()
-	logs := must.Get(os.Create(filepath.Join(t.TempDir(), "log")))
+	logs := must.In(t).Get(os.Create(filepath.Join(t.TempDir(), "log")))
 	t.Cleanup(func() { _ = logs.Close() })
 	began := time.Now()
 	s, err := Open(must.TempFile(t, "issuers.yaml", file), dataDir, slog.New(slog.NewTextHandler(logs, nil)))
@@ -105,8 +105,8 @@ func TestVerify(t *testing.T) {
 		{a.Token("web", claims{"sub": 7}), "is missing or not a string"},
 		{mail.Token("1", claims{"email": "ann@example.com"}), "email_verified"},
 		{mail.Token("1", claims{"email": "ann@example.com", "email_verified": []bool{true}}), "email_verified"},
-		{must.Get(jwt.NewWithClaims(jwt.SigningMethodHS256, valid).SignedString(a.Keys())), "its algorithm"},
-		{must.Get(jwt.NewWithClaims(jwt.SigningMethodNone, valid).SignedString(jwt.UnsafeAllowNoneSignatureType)), "its algorithm"},
+		{must.In(t).Get(jwt.NewWithClaims(jwt.SigningMethodHS256, valid).SignedString(a.Keys())), "its algorithm"},
+		{must.In(t).Get(jwt.NewWithClaims(jwt.SigningMethodNone, valid).SignedString(jwt.UnsafeAllowNoneSignatureType)), "its algorithm"},
 		{a.TokenWith("web", nil, claims{"alg": "unknown"}), "its algorithm"},
 		{a.TokenWith("web", nil, claims{"alg": "RS256"}), "signature is invalid"},
 		{a.TokenWith("web", nil, claims{"crit": []string{"b64"}}), "unsupported extensions"},
@@ -124,10 +124,10 @@ func TestVerify(t *testing.T) {
 }
 
 func TestKindsOfKeys(t *testing.T) {
-	strong, weak := must.Get(rsa.GenerateKey(rand.Reader, 2048)), must.Get(rsa.GenerateKey(rand.Reader, 1024))
+	strong, weak := must.In(t).Get(rsa.GenerateKey(rand.Reader, 2048)), must.In(t).Get(rsa.GenerateKey(rand.Reader, 1024))
 	_, edwards, err := ed25519.GenerateKey(rand.Reader)
 	must.OK(t, err)
-	keys := must.TempFile(t, "keys.json", must.Get(json.Marshal(claims{"keys": []any{
+	keys := must.TempFile(t, "keys.json", must.In(t).Get(json.Marshal(claims{"keys": []any{
 		claims{"kty": "future"},
 		jose.JSONWebKey{Key: strong.Public(), KeyID: "rsa", Algorithm: "RS256"},
 		jose.JSONWebKey{Key: edwards, KeyID: "edwards"},
@@ -138,7 +138,7 @@ func TestKindsOfKeys(t *testing.T) {
 	sign := func(method jwt.SigningMethod, id string, key any) string {
 		token := jwt.NewWithClaims(method, jwt.MapClaims{"iss": "any/text", "aud": "kvorum", "sub": "web", "exp": time.Now().Add(time.Hour).Unix()})
 		token.Header["kid"] = id
-		return must.Get(token.SignedString(key))
+		return must.In(t).Get(token.SignedString(key))
 	}
 	r.want(sign(jwt.SigningMethodRS256, "rsa", strong), "f:web")
 	r.want(sign(jwt.SigningMethodEdDSA, "edwards", edwards), "f:web")

@@ -29,7 +29,7 @@ import (
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
 func utf16(s string) string {
-	return must.Get(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(s))
+	return must.OrPanic(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(s))
 }
 
 func armor(label string, der []byte) string {
@@ -39,8 +39,8 @@ func armor(label string, der []byte) string {
 func signers(t *testing.T) []crypto.Signer {
 	cryptotest.SetGlobalRandom(t, 1)
 	return []crypto.Signer{
-		must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)),
-		must.Get(rsa.GenerateKey(rand.Reader, 2048)),
+		must.In(t).Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)),
+		must.In(t).Get(rsa.GenerateKey(rand.Reader, 2048)),
 		ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)),
 	}
 }
@@ -48,15 +48,15 @@ func signers(t *testing.T) []crypto.Signer {
 // forms returns the DER structures of a key by PEM label.
 func forms(key crypto.Signer) map[string][]byte {
 	all := map[string][]byte{
-		"PUBLIC KEY":  must.Get(x509.MarshalPKIXPublicKey(key.Public())),
-		"PRIVATE KEY": must.Get(x509.MarshalPKCS8PrivateKey(key)),
-		"CERTIFICATE": must.Get(x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)),
+		"PUBLIC KEY":  must.OrPanic(x509.MarshalPKIXPublicKey(key.Public())),
+		"PRIVATE KEY": must.OrPanic(x509.MarshalPKCS8PrivateKey(key)),
+		"CERTIFICATE": must.OrPanic(x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)),
 	}
 	switch key := key.(type) {
 	case *rsa.PrivateKey:
 		all["RSA PUBLIC KEY"], all["RSA PRIVATE KEY"] = x509.MarshalPKCS1PublicKey(&key.PublicKey), x509.MarshalPKCS1PrivateKey(key)
 	case *ecdsa.PrivateKey:
-		all["EC PRIVATE KEY"] = must.Get(x509.MarshalECPrivateKey(key))
+		all["EC PRIVATE KEY"] = must.OrPanic(x509.MarshalECPrivateKey(key))
 	}
 	return all
 }
@@ -79,7 +79,7 @@ func TestEncodings(t *testing.T) {
 				"comment":        "# signing key\n" + text,
 				"BOM and CRLF":   "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"),
 				"UTF-16":         utf16(text),
-				"UTF-16BE":       must.Get(unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().String(text)),
+				"UTF-16BE":       must.In(t).Get(unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().String(text)),
 				"indented":       "  " + strings.ReplaceAll(text, "\n", "\n  "),
 				"one line":       strings.ReplaceAll(text, "\n", " "),
 				"escaped":        strconv.Quote(text),
@@ -115,11 +115,11 @@ func TestRefused(t *testing.T) {
 		"", "short", jwk, strconv.Quote(jwk), `{"keys":[` + jwk + `]}`,
 		"<RSAKeyValue><Modulus>AQAB</Modulus></RSAKeyValue>",
 		armor("ENCRYPTED PRIVATE KEY", make([]byte, 64)), armor("PGP PUBLIC KEY BLOCK", make([]byte, 64)),
-		must.Get(must.Get(nkeys.CreateUser()).PublicKey()),
-		hex.EncodeToString(must.Get(keys[0].Public().(*ecdsa.PublicKey).Bytes())),
+		must.In(t).Get(must.In(t).Get(nkeys.CreateUser()).PublicKey()),
+		hex.EncodeToString(must.In(t).Get(keys[0].Public().(*ecdsa.PublicKey).Bytes())),
 	}
 	for _, key := range keys {
-		public := must.Get(ssh.NewPublicKey(key.Public()))
+		public := must.In(t).Get(ssh.NewPublicKey(key.Public()))
 		files = append(files, string(ssh.MarshalAuthorizedKey(public)), b64(string(public.Marshal())))
 		for label, der := range forms(key) {
 			if !strings.Contains(label, "PRIVATE") {
@@ -143,7 +143,7 @@ func TestSecretsAreUsedVerbatim(t *testing.T) {
 	secrets := []string{"a passphrase that is not a public key at all\r\n", `{"kty":"oct","k":"` + rand.Text() + `"}`, utf16(rand.Text())}
 	for i := range 300 {
 		raw := make([]byte, 36+i%64)
-		must.Get(rand.Read(raw))
+		must.In(t).Get(rand.Read(raw))
 		secrets = append(secrets, string(raw), b64(string(raw[:32]))+"\n", hex.EncodeToString(raw))
 	}
 	for _, secret := range secrets {
@@ -155,7 +155,7 @@ func TestSecretsAreUsedVerbatim(t *testing.T) {
 
 // Whatever surrounds a public key, the file does not become a secret.
 func FuzzParse(f *testing.F) {
-	der := must.Get(x509.MarshalPKIXPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize)))
+	der := must.In(f).Get(x509.MarshalPKIXPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize)))
 	f.Add([]byte("key = "), []byte("\n"))
 	f.Add([]byte(armor("PUBLIC KEY", der)), der)
 	f.Fuzz(func(t *testing.T, before, after []byte) {

@@ -62,13 +62,13 @@ func newPair(t *testing.T) *pair {
 	log, gate := slog.New(slog.DiscardHandler), NewGate(&inbox{})
 	start := func(self cluster.Peer) (*cluster.View, *cluster.Peers) {
 		view := cluster.NewView(cluster.Options{Name: self.Name, Peers: peers, PeerListen: self.Address, Secret: "the secret of this test", DataDir: t.TempDir(), Log: log})
-		bus := must.Get(view.StartPeers(waittest.Context(t), gate))
+		bus := must.In(t).Get(view.StartPeers(waittest.Context(t), gate))
 		t.Cleanup(func() { bus.Close() })
 		return view, bus
 	}
 	view, bus := start(peers[0])
 	_, otherBus := start(peers[1])
-	data := must.Get(view.Open())
+	data := must.In(t).Get(view.Open())
 	t.Cleanup(func() { must.OK(t, data.Store.Close()) })
 	must.OK(t, data.Update(func(m *rules.Membership) { m.Incarnation, m.State = 1, rules.StateMember }))
 

@@ -14,7 +14,7 @@ func TestOthersWerePods(t *testing.T) {
 	const gone = 99
 	t.Setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1") // no request is made
 	t.Setenv("KUBERNETES_SERVICE_PORT", "1")
-	set := must.Get(statefulset.Open("kv"))
+	set := must.In(t).Get(statefulset.Open("kv"))
 	p := newPair(t)
 	waittest.Until(t, "the other node is reachable", func() bool { return p.peers.Reachable(p.other) })
 	for name, c := range map[string]struct {

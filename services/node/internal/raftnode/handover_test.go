@@ -43,9 +43,9 @@ func (l *listing) Run(p *mvcc.Published) {
 // startReaders starts all workers on a state that has listedKey, and waits until they are idle.
 func startReaders(t *testing.T) *readers {
 	t.Helper()
-	machine := must.Get(mvcc.Open(memstore.New(nil).State(), 0))
+	machine := must.In(t).Get(mvcc.Open(memstore.New(nil).State(), 0))
 	put := &command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: listedKey}}}
-	must.Get(machine.Apply([]mvcc.Entry{{Index: 1, Term: 1, Commands: []*command.Command{put}}}))
+	must.In(t).Get(machine.Apply([]mvcc.Entry{{Index: 1, Term: 1, Commands: []*command.Command{put}}}))
 	r := newReaders(machine.Published, func() int64 { return 1 })
 	for range readersCount {
 		go r.run(t.Context())

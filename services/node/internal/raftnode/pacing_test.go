@@ -43,7 +43,7 @@ func TestSnapshotIsPacedOnlyDuringABacklog(t *testing.T) {
 			w := &pacedWriter{node: n, to: link, resumed: began}
 			for i := range byte(frames) {
 				time.Sleep(work)
-				must.Get(w.Write([]byte{'a' + i}))
+				must.In(t).Get(w.Write([]byte{'a' + i}))
 			}
 			if got := time.Since(began) / frames; got != c.perFrame || link.String() != "abcde" {
 				t.Errorf("%s: wrote %q in %v per frame, want %v", c.name, link.String(), got, c.perFrame)

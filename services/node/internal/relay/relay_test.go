@@ -25,13 +25,13 @@ type follower struct {
 }
 
 func startFollower(t *testing.T) *follower {
-	clients := must.Get(natsbus.StartClient(natsbus.ClientConfig{
+	clients := must.In(t).Get(natsbus.StartClient(natsbus.ClientConfig{
 		Name: "a", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "a-secret-of-this-test", Logger: slog.New(slog.DiscardHandler),
 	}))
 	t.Cleanup(clients.Close)
-	f := &follower{t: t, bus: must.Get(clients.Delegate())}
-	f.Relay = must.Get(New(Options{Name: "a", Lane: wire.LaneOrdered, Clients: clients, Node: f}))
-	f.frames, f.replies = must.Get(f.bus.SubscribeSync("kvas.relay.*.ordered")), must.Get(f.bus.SubscribeSync("_INBOX.a.1"))
+	f := &follower{t: t, bus: must.In(t).Get(clients.Delegate())}
+	f.Relay = must.In(t).Get(New(Options{Name: "a", Lane: wire.LaneOrdered, Clients: clients, Node: f}))
+	f.frames, f.replies = must.In(t).Get(f.bus.SubscribeSync("kvas.relay.*.ordered")), must.In(t).Get(f.bus.SubscribeSync("_INBOX.a.1"))
 	must.OK(t, f.bus.Flush())
 	f.Follow("b", 1)
 	return f
@@ -59,7 +59,7 @@ func (f *follower) put(key string) (taken bool) {
 // next returns the first request of the next frame, which must be for the given leader.
 func (f *follower) next(leader string) Record {
 	f.t.Helper()
-	m := must.Get(f.frames.NextMsg(waittest.Timeout))
+	m := must.In(f.t).Get(f.frames.NextMsg(waittest.Timeout))
 	must.DeepEqual(f.t, m.Subject, natsbus.Relay(leader, "ordered"))
 	q, _, err := cutRecord(m.Data)
 	must.OK(f.t, err)
@@ -69,7 +69,7 @@ func (f *follower) next(leader string) Record {
 // answer answers a request as a leader, and returns the client's reply.
 func (f *follower) answer(q Record, header nats.Header) *nats.Msg {
 	must.OK(f.t, f.bus.Publish(f.answersTo, (&Record{attempt: q.attempt, Header: header}).appendTo(nil)))
-	return must.Get(f.replies.NextMsg(waittest.Timeout))
+	return must.In(f.t).Get(f.replies.NextMsg(waittest.Timeout))
 }
 
 func TestAnswerToARepeat(t *testing.T) {
@@ -147,6 +147,6 @@ func TestStoppedFollowerRefusesWritesThatCouldBeOvertaken(t *testing.T) {
 	f.put("before")
 	must.OK(t, f.Stop())
 	f.put("after")
-	must.DeepEqual(t, must.Get(f.replies.NextMsg(waittest.Timeout)).Header.Get(api.HeaderError), string(api.KindNoLeader))
+	must.DeepEqual(t, must.In(t).Get(f.replies.NextMsg(waittest.Timeout)).Header.Get(api.HeaderError), string(api.KindNoLeader))
 	must.DeepEqual(t, f.answer(f.next("b"), nats.Header{api.HeaderRevision: {"2"}}).Header.Get(api.HeaderRevision), "2")
 }

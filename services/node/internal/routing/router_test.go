@@ -104,17 +104,17 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 	clients, n := startClients(t), &node{}
 	now := Standing{Role: replica.Role{Term: 5, Leader: 2}, Elected: "two"}
 	n.standing.Store(new(now))
-	r := must.Get(New("one", clients, n))
+	r := must.In(t).Get(New("one", clients, n))
 	must.OK(t, r.Start())
-	nc := must.Get(clients.Delegate())
-	sent := must.Get(nc.SubscribeSync("kvat.*." + api.SubjectBucketWrite))
+	nc := must.In(t).Get(clients.Delegate())
+	sent := must.In(t).Get(nc.SubscribeSync("kvat.*." + api.SubjectBucketWrite))
 	expect := func(receiver string) {
 		t.Helper()
 		if r.WriteTerm() != 5 || r.Local(api.SubjectBucketWrite) != nil {
 			t.Fatalf("writes go to the term %d, or are served by this node", r.WriteTerm())
 		}
 		must.OK(t, nc.Publish(api.SubjectBucketWrite, nil))
-		if got := must.Get(sent.NextMsg(3 * time.Minute)).Subject; got != natsbus.At(receiver)+api.SubjectBucketWrite {
+		if got := must.In(t).Get(sent.NextMsg(3 * time.Minute)).Subject; got != natsbus.At(receiver)+api.SubjectBucketWrite {
 			t.Fatalf("a write goes to %s, not to the node %s", got, receiver)
 		}
 	}
@@ -149,9 +149,9 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 	clients, n := startClients(t), &node{}
 	n.standing.Store(&Standing{Standby: true})
-	r := must.Get(New("one", clients, n))
+	r := must.In(t).Get(New("one", clients, n))
 	must.OK(t, r.Start())
-	inner := must.Get(clients.Internal())
+	inner := must.In(t).Get(clients.Internal())
 	for _, now := range []Standing{
 		{Standby: true, Reads: true, Role: replica.Role{Leader: 2}, Leader: "two"},
 		{Standby: true, Reads: true},
@@ -181,7 +181,7 @@ func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 func TestRoleChangesDuringTheDrain(t *testing.T) {
 	n := &node{}
 	n.standing.Store(&Standing{Role: replica.Role{Term: 5, Leader: 1, Leading: true, Serving: true}, Leader: "one", Reads: true})
-	r := must.Get(New("one", startClients(t), n))
+	r := must.In(t).Get(New("one", startClients(t), n))
 	must.OK(t, errors.Join(r.Start(), r.Leave(), r.Drain(t.Context())))
 
 	n.standing.Store(&Standing{Role: replica.Role{Term: 6, Leader: 2}, Leader: "two", Reads: true})

@@ -13,9 +13,9 @@ import (
 // Fifty clients each send 4,000 writes while the node stalls. Flow control pauses none of them.
 func TestWritesOfManyClientsSurviveAStall(t *testing.T) {
 	const writes = 50 * 4000
-	nc, q, handled := must.Get(startClients(t).Service()), newWriteQueue(), 0
+	nc, q, handled := must.In(t).Get(startClients(t).Service()), newWriteQueue(), 0
 	done := make(chan struct{})
-	must.Get(q.subscribe(nc, "writes", "", func(*nats.Msg) {
+	must.In(t).Get(q.subscribe(nc, "writes", "", func(*nats.Msg) {
 		handled++
 		if len(q.backlog) == 0 {
 			close(done)
@@ -32,13 +32,13 @@ func TestWritesOfManyClientsSurviveAStall(t *testing.T) {
 }
 
 func TestLargeWriteBeyondTheBacklogIsRefused(t *testing.T) {
-	nc, q := must.Get(startClients(t).Service()), newWriteQueue()
-	must.Get(q.subscribe(nc, "writes", "", func(*nats.Msg) {}))
-	replies := must.Get(nc.SubscribeSync(nats.NewInbox()))
+	nc, q := must.In(t).Get(startClients(t).Service()), newWriteQueue()
+	must.In(t).Get(q.subscribe(nc, "writes", "", func(*nats.Msg) {}))
+	replies := must.In(t).Get(nc.SubscribeSync(nats.NewInbox()))
 	must.OK(t, nc.PublishRequest("writes", replies.Subject, make([]byte, 500_000)))
 	q.bytes = subscriptionPendingBytes - 400_000
 	q.add(<-q.arrived)
-	reply := must.Get(replies.NextMsg(waittest.Timeout))
+	reply := must.In(t).Get(replies.NextMsg(waittest.Timeout))
 	refusal := api.ParseError(reply.Header, reply.Data)
 	if refusal == nil || refusal.Kind != api.KindOverloaded || len(q.backlog) != 0 {
 		t.Errorf("got %v and a backlog of %d, want overloaded and none", refusal, len(q.backlog))

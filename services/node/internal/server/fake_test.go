@@ -148,10 +148,10 @@ func openEmptyStore(t testing.TB) emptyStore {
 	st, err := badgerstore.Open(badgerstore.Config{Dir: t.TempDir()})
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, st.Close()) })
-	machine := must.Get(mvcc.Open(st.State(), 0))
+	machine := must.In(t).Get(mvcc.Open(st.State(), 0))
 	state := machine.Published()
 	machine.ScaleWindow(1)
-	must.Get(machine.Apply([]mvcc.Entry{{Index: 1, Term: 1}}))
+	must.In(t).Get(machine.Apply([]mvcc.Entry{{Index: 1, Term: 1}}))
 	return emptyStore{st, state, machine.Published()}
 }
 
@@ -265,6 +265,6 @@ func batchOf(parts ...*nats.Msg) *nats.Msg {
 		b.Parts = append(b.Parts, kvpb.NewBatchPart(m.Subject, m.Header, m.Data))
 	}
 	m := message(api.SubjectBatchLeader, 0, api.HeaderContentType, api.ContentProtobuf)
-	m.Data = must.Get(proto.Marshal(&b))
+	m.Data = must.OrPanic(proto.Marshal(&b))
 	return m
 }

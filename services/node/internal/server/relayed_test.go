@@ -83,7 +83,7 @@ func TestSerializableTransactionNeedsAState(t *testing.T) {
 	s := newTestServer(t, openEmptyStore(t))
 	expect := func(want api.Kind) {
 		t.Helper()
-		body := must.Get(proto.Marshal(&kvpb.TxnRequest{Success: []*kvpb.RequestOp{
+		body := must.In(t).Get(proto.Marshal(&kvpb.TxnRequest{Success: []*kvpb.RequestOp{
 			{Request: &kvpb.RequestOp_Range{Range: &kvpb.RangeRequest{Key: []byte("/a"), Serializable: true}}},
 		}}))
 		got := s.send("", &nats.Msg{Subject: api.SubjectTxn, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body})

@@ -71,7 +71,7 @@ func TestOnlyRefusalsByQuotasAreDelayed(t *testing.T) {
 			admitted := func() *request {
 				m := &nats.Msg{Subject: api.SubjectPut + "a", Reply: "_INBOX.a"}
 				r := &request{
-					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.Get(wire.Find(m.Subject).Parse(m, ""))},
+					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.In(t).Get(wire.Find(m.Subject).Parse(m, ""))},
 					server:  s, to: replies, timeout: time.Hour, ticket: control.Ticket(),
 				}
 				r.op, r.principal = r.Parsed.Operation, "7"

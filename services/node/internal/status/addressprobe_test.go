@@ -12,7 +12,7 @@ import (
 )
 
 func TestAddressProbe(t *testing.T) {
-	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.In(t).Get(net.Listen("tcp", "127.0.0.1:0"))
 	dead, reserved, err := svc.ReserveFree()
 	must.OK(t, err)
 	defer func() { _ = reserved.Close() }()

@@ -36,11 +36,11 @@ func startNode(t *testing.T, routeTLS *tls.Config) *node { return startNodeOf(t,
 func startNodeOf(t *testing.T, routeTLS *tls.Config, uid string) *node {
 	n, log := &node{}, slog.New(slog.DiscardHandler)
 	n.revision.Store(1)
-	bus := must.Get(natsbus.StartClient(natsbus.ClientConfig{
+	bus := must.In(t).Get(natsbus.StartClient(natsbus.ClientConfig{
 		Name: "n", ClusterName: "c", Secret: "secret", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", RouteTLS: routeTLS, Logger: log,
 	}))
 	t.Cleanup(bus.Close)
-	n.Delivery = must.Get(New(Options{Name: "n", KnownUID: uid, Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
+	n.Delivery = must.In(t).Get(New(Options{Name: "n", KnownUID: uid, Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
 	n.onOffer(&nats.Msg{Data: []byte(`{"fanout":"w"}`)})
 	waittest.Run(t, func(ctx context.Context) error { n.keepRoute(ctx); return nil })
 	return n
@@ -48,7 +48,7 @@ func startNodeOf(t *testing.T, routeTLS *tls.Config, uid string) *node {
 
 func (n *node) subscribe(t *testing.T) *nats.Subscription {
 	nc := connect.NATS(t, n.Clients.URL(), nats.NoReconnect())
-	sub := must.Get(nc.SubscribeSync("kvwatch.>"))
+	sub := must.In(t).Get(nc.SubscribeSync("kvwatch.>"))
 	_ = nc.Flush() // the subscription shows a closed connection too
 	return sub
 }
@@ -94,7 +94,7 @@ func TestInsertAtANodeThatStaysBehind(t *testing.T) {
 		n.revision.Store(2)
 		must.OK(t, <-done)
 		for _, want := range []string{"first", "new", "resent"} {
-			if got := string(must.Get(sub.NextMsgWithContext(ctx)).Data); got != want {
+			if got := string(must.In(t).Get(sub.NextMsgWithContext(ctx)).Data); got != want {
 				t.Fatalf("got %q, want %q", got, want)
 			}
 		}
@@ -141,8 +141,8 @@ func TestOnlyAValueFromBeforeAPurgeDisconnects(t *testing.T) {
 		return sub.NextMsgWithContext(ctx)
 	}
 	n.purged.Store(3)
-	must.Get(stream(2, ""))
-	must.Get(stream(3, "harmless"))
+	must.In(t).Get(stream(2, ""))
+	must.In(t).Get(stream(3, "harmless"))
 	n.purged.Store(5)
 	if m, err := stream(4, "purged"); !errors.Is(err, nats.ErrConnectionClosed) {
 		t.Fatalf("got %v, %v", m, err)
@@ -152,8 +152,8 @@ func TestOnlyAValueFromBeforeAPurgeDisconnects(t *testing.T) {
 func TestEmptyNodeStartsAtTheLeadersRevision(t *testing.T) {
 	for uid, want := range map[string]int64{"ours": 30, "another": 1} {
 		n := startNodeOf(t, nil, "ours")
-		must.Get(n.conn.Subscribe(feed.SubjectLeader, func(m *nats.Msg) {
-			_ = m.Respond(must.Get(proto.Marshal(&kvpb.FeedResponse{ClusterUid: uid, Revision: 30})))
+		must.In(t).Get(n.conn.Subscribe(feed.SubjectLeader, func(m *nats.Msg) {
+			_ = m.Respond(must.In(t).Get(proto.Marshal(&kvpb.FeedResponse{ClusterUid: uid, Revision: 30})))
 		}))
 		waittest.Until(t, "the position", func() bool {
 			n.SkipDowntime(t.Context())
@@ -177,7 +177,7 @@ func TestEmptyNodeWithoutALeaderDeliversNoHistory(t *testing.T) {
 	}
 	late := n.subscribe(t)
 	n.stream(put("/a", "new"))
-	if got := string(must.Get(late.NextMsgWithContext(ctx)).Data); got != "new" {
+	if got := string(must.In(t).Get(late.NextMsgWithContext(ctx)).Data); got != "new" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -72,7 +72,7 @@ func holder(t *testing.T, events ...*kvpb.Event) (*Server, *nats.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(bus.Close)
-	q := New(t.Context(), Options{Name: "w", Conn: must.Get(bus.Service()), Nodes: &follow.Nodes{}, ReplyLimit: bus.ReplyLimit})
+	q := New(t.Context(), Options{Name: "w", Conn: must.In(t).Get(bus.Service()), Nodes: &follow.Nodes{}, ReplyLimit: bus.ReplyLimit})
 	page, log := &kvpb.FeedResponse{Events: events}, fanout.NewLog(fanout.Limits{}, api.Position{})
 	q.Observe(page)
 	log.Add(page)

@@ -15,7 +15,7 @@ import (
 )
 
 func TestSelectRows(t *testing.T) {
-	rows := must.Get(selectRows([]string{"put/*", "put/1Mbit", "disk-follower/70ms"}))
+	rows := must.In(t).Get(selectRows([]string{"put/*", "put/1Mbit", "disk-follower/70ms"}))
 	if len(rows) != 3 || rows[0].link.BytesPerSecond != 125_000 || rows[2].delay != 70*time.Millisecond || !slices.Equal(rows[2].healthy(), []int{0, 1}) {
 		t.Errorf("selected %+v", rows)
 	}
@@ -87,7 +87,7 @@ func TestLoadCountsWhatIsMissing(t *testing.T) {
 func TestDefaultRowsFillThePerformancePage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "README.md")
 	must.WriteFile(t, path, string(must.ReadFile(t, "../../../../docs/benchmarks/README.md")))
-	r := &report{rows: must.Get(selectRows([]string{"*"})), results: map[measurement]*result{}}
+	r := &report{rows: must.In(t).Get(selectRows([]string{"*"})), results: map[measurement]*result{}}
 	if r.save("", path) == nil {
 		t.Error("the page was written without results")
 	}

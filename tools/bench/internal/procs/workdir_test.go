@@ -9,7 +9,7 @@ import (
 
 func TestRelativeWorkDirIsFoundFromElsewhere(t *testing.T) {
 	t.Chdir(t.TempDir())
-	dir := must.Get(NewWorkDir("."))
+	dir := must.In(t).Get(NewWorkDir("."))
 	t.Chdir(t.TempDir())
 	_, err := os.Stat(dir)
 	must.OK(t, err)

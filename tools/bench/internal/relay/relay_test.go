@@ -48,7 +48,7 @@ func TestRelay(t *testing.T) {
 	direct, err := net.Dial("tcp", server.Addr().String())
 	must.OK(t, err)
 	defer direct.Close()
-	defer must.Get(server.Accept()).Close() // until then, no process owns that end
+	defer must.In(t).Get(server.Accept()).Close() // until then, no process owns that end
 	must.OK(t, procs.Poll(time.Minute, "the direct connection to be reported", func() bool { return r.CheckBypass() != nil }))
 	must.OK(t, procs.Poll(time.Minute, "a connection within one process to be allowed", func() bool { return r.CheckBypass(os.Getpid()) == nil }))
 }

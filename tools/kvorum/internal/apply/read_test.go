@@ -37,12 +37,12 @@ func TestReadSkipsTheKeysThatAPlanDoesNotNeed(t *testing.T) {
 		for i := range api.MaxTxnOps {
 			txn.Then(client.Put(fmt.Sprintf("/p/m/%05d", first+i), nil))
 		}
-		must.Get(txn.Commit(ctx))
+		must.In(t).Get(txn.Commit(ctx))
 	}
 	for _, name := range []string{"a", "a-b", "dir/x", "dir/y/z", "m", "z/same", "z/other"} {
-		must.Get(c.Put(ctx, "/p/"+name, []byte(map[bool]string{true: "new", false: "old"}[name == "z/same"])))
+		must.In(t).Get(c.Put(ctx, "/p/"+name, []byte(map[bool]string{true: "new", false: "old"}[name == "z/same"])))
 	}
-	whole := must.Get(c.Snapshot(ctx, client.Prefix("/p/")))
+	whole := must.In(t).Get(c.Snapshot(ctx, client.Prefix("/p/")))
 	var adjacent []string
 	for i := range 500 {
 		adjacent = append(adjacent, fmt.Sprintf("m/%05d", 7000+i))
@@ -61,7 +61,7 @@ func TestReadSkipsTheKeysThatAPlanDoesNotNeed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sent := c.Conn().Stats().OutMsgs
-			current := must.Get(Read(ctx, c, "/p/", test.names))
+			current := must.In(t).Get(Read(ctx, c, "/p/", test.names))
 			if sent = c.Conn().Stats().OutMsgs - sent; sent > requestsMax {
 				t.Errorf("%d requests, want at most %d", sent, requestsMax)
 			}

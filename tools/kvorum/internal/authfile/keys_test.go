@@ -64,8 +64,8 @@ func TestUnusualKeysAreAllowed(t *testing.T) {
 }
 
 func TestKeyWithACommaGetsAWarning(t *testing.T) {
-	must.Equal(t, len(must.Get(parseItem("/db/primary, replica")).Warnings), 1)
-	must.Equal(t, len(must.Get(parseItem(`"/db/primary, replica"`)).Warnings), 0)
+	must.Equal(t, len(must.In(t).Get(parseItem("/db/primary, replica")).Warnings), 1)
+	must.Equal(t, len(must.In(t).Get(parseItem(`"/db/primary, replica"`)).Warnings), 0)
 }
 
 // Any item is refused with its file's name, or gives valid permissions.

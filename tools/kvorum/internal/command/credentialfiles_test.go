@@ -18,16 +18,16 @@ import (
 
 func TestNkeyFileIsReadAgain(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
-	old, rotated := must.Get(nkeys.CreateUser()), must.Get(nkeys.CreateUser())
+	old, rotated := must.In(t).Get(nkeys.CreateUser()), must.In(t).Get(nkeys.CreateUser())
 	accepting := func(key nkeys.KeyPair) *server.Server {
-		return natstest.Start(t, &server.Options{Nkeys: []*server.NkeyUser{{Nkey: must.Get(key.PublicKey())}}})
+		return natstest.Start(t, &server.Options{Nkeys: []*server.NkeyUser{{Nkey: must.In(t).Get(key.PublicKey())}}})
 	}
 	before, after := accepting(old), accepting(rotated)
-	must.OK(t, atomicfile.Replace(path, must.Get(old.Seed())))
-	login := must.Get(NkeyLogin(path))
+	must.OK(t, atomicfile.Replace(path, must.In(t).Get(old.Seed())))
+	login := must.In(t).Get(NkeyLogin(path))
 	c := connect.Client(t, before.ClientURL()+","+after.ClientURL(), client.NATS(nats.DontRandomize(), login))
 
-	must.OK(t, atomicfile.Replace(path, must.Get(rotated.Seed())))
+	must.OK(t, atomicfile.Replace(path, must.In(t).Get(rotated.Seed())))
 	before.Shutdown()
 	waittest.Until(t, "a login with the new key", func() bool { return c.Conn().ConnectedServerId() == after.ID() })
 	connect.Client(t, after.ClientURL(), client.NATS(login)) // as a second connection would

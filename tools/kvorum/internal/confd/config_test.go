@@ -118,7 +118,7 @@ func TestVisibleKeys(t *testing.T) {
 			"templates/t":   `{{getvs "/*"}} {{getvs "/app/*"}} {{getv "/app//b"}} {{exists "/d"}}`,
 		})
 		must.OK(t, err)
-		got := string(must.Get(rs.valid[0].render(t.Context(), keysOf(2, keys))))
+		got := string(must.In(t).Get(rs.valid[0].render(t.Context(), keysOf(2, keys))))
 		if strings.Contains(log.String(), `also selects "/apple"`) {
 			got += ", with a notice"
 		}

@@ -15,7 +15,7 @@ import (
 
 // startSlowBase runs a backup in segments until it has saved revision 8 during a base of revision 7.
 func (c *fakeCluster) startSlowBase(takes time.Duration) (stop func() (int64, error)) {
-	to := encryption.Recipients{must.Get(age.GenerateX25519Identity()).Recipient()}
+	to := encryption.Recipients{must.In(c.t).Get(age.GenerateX25519Identity()).Recipient()}
 	stop = c.start(Options{Recipients: to, SegmentEvery: time.Second, BaseEvery: 10 * time.Minute, KeepBases: 1})
 	pass(10 * time.Minute)
 	for range 2 {
@@ -32,10 +32,10 @@ func (c *fakeCluster) startSlowBase(takes time.Duration) (stop func() (int64, er
 
 func (c *fakeCluster) expectChains(want string) {
 	c.t.Helper()
-	source := must.Get(backups.Open(c.t.Context(), c.path, nil))
+	source := must.In(c.t).Get(backups.Open(c.t.Context(), c.path, nil))
 	defer source.Close()
 	var got []string
-	for _, r := range must.Get(source.List()) {
+	for _, r := range must.In(c.t).Get(source.List()) {
 		got = append(got, fmt.Sprintf("%d-%d%s", r.Revision, r.LastRevision, r.Damage))
 	}
 	if strings.Join(got, " ") != want {

@@ -67,7 +67,7 @@ func TestBaseMayBeAheadOfTheJournal(t *testing.T) {
 		})
 		pass(2 * confirmEvery)
 		c.expectBases(6, 7)
-		chains := must.Get(backup.Summaries(c.path))
+		chains := must.In(t).Get(backup.Summaries(c.path))
 		if len(chains) != 2 || !chains[0].LastTime.Equal(granted) || !chains[1].Time.Equal(granted) {
 			t.Errorf("the chains do not meet at %v: %+v", granted, chains)
 		}

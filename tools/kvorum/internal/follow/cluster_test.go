@@ -107,7 +107,7 @@ func (c *fakeCluster) Backup(_ context.Context, ask *kvpb.BackupRequest, take fu
 	if err != nil {
 		return err
 	}
-	return take(must.Get(proto.Marshal(p)))
+	return take(must.In(c.t).Get(proto.Marshal(p)))
 }
 
 // Call answers the reads of the cluster's position.
@@ -152,7 +152,7 @@ func (c *fakeCluster) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*
 			page.Events, page.Through = append(page.Events, e), feed.Wire(position.Of(e))
 		}
 	}
-	return &nats.Msg{Data: must.Get(proto.Marshal(page))}, nil
+	return &nats.Msg{Data: must.In(c.t).Get(proto.Marshal(page))}, nil
 }
 
 // save is the SaveFunc.
@@ -173,7 +173,7 @@ func (c *fakeCluster) save(ctx context.Context, b Base) (summary backup.Summary,
 		return summary, err
 	}
 	defer draft.Abandon()
-	page := must.Get(proto.Marshal(p))
+	page := must.In(c.t).Get(proto.Marshal(p))
 	if err := errors.Join(summary.AddEncoded(page), draft.AddEncoded(page)); err != nil {
 		return summary, err
 	}

@@ -52,7 +52,7 @@ func TestStoppedBackupHasWholeRevisionsAndResumes(t *testing.T) {
 			c.withheld = 1
 		})
 		pass(writeEvery / 2)
-		revision := must.Get(stop())
+		revision := must.In(t).Get(stop())
 		if revision != 7 {
 			t.Errorf("the backup ends at revision %d, want 7", revision)
 		}

@@ -102,7 +102,7 @@ func TestINICommentsAgreeWithGit(t *testing.T) {
 	}
 	git := exec.Command("git", "config", "--null", "--list", "--file", must.TempFile(t, "config", text))
 	want := map[string]string{}
-	for entry := range strings.SplitSeq(strings.TrimSuffix(string(must.Get(git.Output())), "\x00"), "\x00") {
+	for entry := range strings.SplitSeq(strings.TrimSuffix(string(must.In(t).Get(git.Output())), "\x00"), "\x00") {
 		name, value, _ := strings.Cut(entry, "\n")
 		want[strings.Replace(name, ".", "/", 1)] = value
 	}
@@ -140,7 +140,7 @@ func TestAcceptedINIAgreesWithPython(t *testing.T) {
 	python := exec.Command("python3", "-c", readWithPython)
 	python.Stdin = strings.NewReader(marshalJSON(accepted))
 	var fromPython []map[string]string
-	must.OK(t, json.Unmarshal(must.Get(python.Output()), &fromPython))
+	must.OK(t, json.Unmarshal(must.In(t).Get(python.Output()), &fromPython))
 	for i, text := range accepted {
 		t.Run(text, func(t *testing.T) { must.DeepEqual(t, read[i], fromPython[i]) })
 	}

@@ -73,10 +73,10 @@ func sourceOf(r *rand.Rand, format Format) (doc document, text []byte) {
 		text = []byte(iniText(doc))
 	case TOML:
 		doc = randomDocument(r, 3)
-		text = must.Get(toml.Marshal(doc))
+		text = must.OrPanic(toml.Marshal(doc))
 	default: // JSON is YAML too, apart from this character
 		doc = randomDocument(r, 3)
-		text = []byte(strings.ReplaceAll(string(must.Get(json.Marshal(doc))), "\u0085", `\u0085`))
+		text = []byte(strings.ReplaceAll(string(must.OrPanic(json.Marshal(doc))), "\u0085", `\u0085`))
 	}
 	return doc, text
 }
@@ -112,7 +112,7 @@ func applyAndDump(t *testing.T) (all []dumped) {
 			}
 			if err == nil && len(notices) == 0 {
 				silent++
-				all = append(all, dumped{doc, string(must.Get(Encode("/", JSON, entries, style))), string(must.Get(Encode("/", YAML, entries, style)))})
+				all = append(all, dumped{doc, string(must.In(t).Get(Encode("/", JSON, entries, style))), string(must.In(t).Get(Encode("/", YAML, entries, style)))})
 			}
 		}
 		if silent < 20 {
@@ -141,7 +141,7 @@ func TestPythonReadsDumps(t *testing.T) {
 	const list = `[1e3,1.5E+3,{"no":true,"0_":"off"}]`
 	entries := []Entry{{Key: "l", Value: []byte(list)}, {Key: "n", Value: []byte("2e-3")}}
 	typed := dumped{document{"l": json.RawMessage(list), "n": 0.002},
-		string(must.Get(Encode("/", JSON, entries, Style{Typed: true}))), string(must.Get(Encode("/", YAML, entries, Style{Typed: true})))}
+		string(must.In(t).Get(Encode("/", JSON, entries, Style{Typed: true}))), string(must.In(t).Get(Encode("/", YAML, entries, Style{Typed: true})))}
 	python := exec.Command("python3", "-c", `import json, sys, yaml
 for d in json.load(sys.stdin.buffer):
     assert json.loads(d["JSON"]) == d["Want"] == yaml.safe_load(d["YAML"]), ascii(d)`)

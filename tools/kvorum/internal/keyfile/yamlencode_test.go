@@ -32,13 +32,13 @@ func TestYAMLPiecesMakeTheSameDocument(t *testing.T) {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			entries = append(entries, Entry{Key: key, Value: values[key]})
 		}
-		tree, style := must.Get(nest("/", entries)), Style{Typed: r.IntN(2) == 0, EscapeSlashes: r.IntN(4) == 0}
+		tree, style := must.In(t).Get(nest("/", entries)), Style{Typed: r.IntN(2) == 0, EscapeSlashes: r.IntN(4) == 0}
 		if style.EscapeSlashes && unescapeNames("/", tree) != nil {
 			continue
 		}
-		whole := string(must.Get(encodeYAML(tree, entries, style, math.MaxInt32)))
+		whole := string(must.In(t).Get(encodeYAML(tree, entries, style, math.MaxInt32)))
 		for pieceKeys := 1; pieceKeys <= 3; pieceKeys++ {
-			must.Equal(t, string(must.Get(encodeYAML(tree, entries, style, pieceKeys))), whole)
+			must.Equal(t, string(must.In(t).Get(encodeYAML(tree, entries, style, pieceKeys))), whole)
 		}
 		literal += min(strings.Count(whole, ": |"), 1)
 	}
@@ -52,7 +52,7 @@ func TestYAMLPieceIgnoresTheOtherKeys(t *testing.T) {
 		for i := range keys {
 			entries = append(entries, Entry{Key: fmt.Sprintf("a/k%05d", i), Value: []byte("v")})
 		}
-		e := yamlEncoder{tree: must.Get(nest("/", entries)), entries: entries}
+		e := yamlEncoder{tree: must.In(t).Get(nest("/", entries)), entries: entries}
 		return testing.AllocsPerRun(10, func() {
 			_, piece, err := e.piece(50, 52, false)
 			must.OK(t, err)

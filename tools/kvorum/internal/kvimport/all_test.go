@@ -14,7 +14,7 @@ func TestRunAllStopsAtOutage(t *testing.T) {
 	for _, lost := range []string{"Kvorum", "source"} {
 		t.Run(lost, func(t *testing.T) {
 			s, src, _ := filledSource(t)
-			must.Get(src.js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "c"}))
+			must.In(t).Get(src.js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "c"}))
 			c := client.New(src.js.Conn(), client.Timeout(100*time.Millisecond)) // no node answers there
 			defer c.Close()
 			all, err := Account{Conn: src.js.Conn(), Timeout: time.Minute}.RunAll(t.Context(), c, func(bucket string) Options {

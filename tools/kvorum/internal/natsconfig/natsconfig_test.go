@@ -47,7 +47,7 @@ func TestHubWithoutAccounts(t *testing.T) {
 }
 
 func TestJetStreamIsDisabledUnlessKept(t *testing.T) {
-	key := must.Get(must.Get(nkeys.CreateAccount()).PublicKey())
+	key := must.In(t).Get(must.In(t).Get(nkeys.CreateAccount()).PublicKey())
 	for _, c := range []struct {
 		link, key string
 		accounts  []string
@@ -62,11 +62,11 @@ func TestJetStreamIsDisabledUnlessKept(t *testing.T) {
 	} {
 		config := valid()
 		config.LinkAccount, config.LinkKey, config.Accounts = c.link, c.key, c.accounts
-		if text := must.Get(config.Text()); strings.Count(text, c.setting) != c.times || !strings.Contains(text, "--keep-jetstream") {
+		if text := must.In(t).Get(config.Text()); strings.Count(text, c.setting) != c.times || !strings.Contains(text, "--keep-jetstream") {
 			t.Errorf("want %q %d times, and the flag, in\n%s", c.setting, c.times, text)
 		}
 		config.KeepJetStream = true
-		if text := must.Get(config.Text()); strings.Contains(text, "disable") || config.Notice() != nil {
+		if text := must.In(t).Get(config.Text()); strings.Contains(text, "disable") || config.Notice() != nil {
 			t.Errorf("JetStream is not kept in\n%s", text)
 		}
 	}

@@ -34,7 +34,7 @@ func startShell(t *testing.T, start func(*exec.Cmd, io.Writer) (*Job, error), sc
 	must.OK(t, output.SetReadDeadline(time.Now().Add(2*time.Minute)))
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Stdout, cmd.ExtraFiles = stdout, []*os.File{blocker}
-	s := shell{must.Get(start(cmd, io.Discard)), t, bufio.NewReader(output)}
+	s := shell{must.In(t).Get(start(cmd, io.Discard)), t, bufio.NewReader(output)}
 	stdout.Close()
 	blocker.Close()
 	t.Cleanup(func() {
@@ -60,7 +60,7 @@ func (s shell) expectEnd(want string) {
 	if !s.finished() {
 		s.t.Fatal("a process is still running")
 	}
-	rest := strings.TrimSpace(string(must.Get(io.ReadAll(s.output))))
+	rest := strings.TrimSpace(string(must.In(s.t).Get(io.ReadAll(s.output))))
 	if rest != want {
 		s.t.Errorf("the script printed %q, want %q", rest, want)
 	}

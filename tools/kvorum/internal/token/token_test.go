@@ -17,12 +17,12 @@ import (
 )
 
 func lasting(d time.Duration) []byte {
-	return []byte(must.Get(jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"exp": time.Now().Add(d).Unix()}).SignedString([]byte("key"))))
+	return []byte(must.OrPanic(jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"exp": time.Now().Add(d).Unix()}).SignedString([]byte("key"))))
 }
 
 func TestFileIsReadAgain(t *testing.T) {
 	path := must.TempFile(t, "token", "\ufefffirst\r\n")
-	s := must.Get(FromFile(path, t.Errorf))
+	s := must.In(t).Get(FromFile(path, t.Errorf))
 	for _, step := range [][2]string{{"first", "first"}, {"second\n", "second"}, {"", "second"}} {
 		must.WriteFile(t, path, step[0])
 		if got := s.Next(); got != step[1] {
@@ -58,7 +58,7 @@ func TestRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
 		var runs, lines atomic.Int64
-		s := must.Get(renewing(t.Context(), func(context.Context) ([]byte, error) {
+		s := must.In(t).Get(renewing(t.Context(), func(context.Context) ([]byte, error) {
 			if runs.Add(1); down.Load() {
 				return nil, errors.New("down")
 			}
@@ -84,7 +84,7 @@ func TestRenewal(t *testing.T) {
 func TestTokenWithoutExpiryIsRenewedForALaterLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int64
-		s := must.Get(renewing(t.Context(), func(context.Context) ([]byte, error) { return fmt.Append(nil, runs.Add(1)), nil }, t.Errorf))
+		s := must.In(t).Get(renewing(t.Context(), func(context.Context) ([]byte, error) { return fmt.Append(nil, runs.Add(1)), nil }, t.Errorf))
 		defer s.Close()
 		for _, want := range []string{"1", "2"} {
 			s.Next()
@@ -108,7 +108,7 @@ func FuzzParse(f *testing.F) {
 
 func TestOutputIsDecodedLikeAFile(t *testing.T) {
 	for _, output := range []string{`\357\273\277a\r\n`, `\377\376a\000\n\000`} {
-		s := must.Get(FromCommand(t.Context(), "printf '"+output+"'", nil, t.Errorf))
+		s := must.In(t).Get(FromCommand(t.Context(), "printf '"+output+"'", nil, t.Errorf))
 		if got := s.Next(); got != "a" {
 			t.Errorf("%s: the token is %q", output, got)
 		}
@@ -121,7 +121,7 @@ func TestOtherOutputDoesNotReplaceAJWT(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs, lines atomic.Int64
 		first := lasting(5 * time.Minute)
-		s := must.Get(renewing(t.Context(), func(context.Context) ([]byte, error) {
+		s := must.In(t).Get(renewing(t.Context(), func(context.Context) ([]byte, error) {
 			if runs.Add(1) > 1 {
 				return []byte("null\n"), nil
 			}

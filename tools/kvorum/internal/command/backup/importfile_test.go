@@ -14,7 +14,7 @@ func TestLongImportShowsProgress(t *testing.T) {
 	r, w := io.Pipe()
 	b := &imported{ctx: t.Context(), warnings: w, keys: 7}
 	must.OK(t, b.convert(time.Millisecond, func() error {
-		if line := must.Get(bufio.NewReader(r).ReadString('\n')); !strings.Contains(line, "7 keys are copied") {
+		if line := must.In(t).Get(bufio.NewReader(r).ReadString('\n')); !strings.Contains(line, "7 keys are copied") {
 			t.Error(line)
 		}
 		return r.Close()

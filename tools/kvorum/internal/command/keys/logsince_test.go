@@ -17,12 +17,12 @@ func TestLogSinceReadsNoOlderChanges(t *testing.T) {
 	for i := range 100 {
 		older.Then(client.Put(fmt.Sprint("/p/", i), nil))
 	}
-	must.Get(older.Commit(ctx))
-	must.Get(c.Put(ctx, "/p/7", nil))
-	change := must.Get(c.Get(ctx, "/p/7"))
+	must.In(t).Get(older.Commit(ctx))
+	must.In(t).Get(c.Put(ctx, "/p/7", nil))
+	change := must.In(t).Get(c.Get(ctx, "/p/7"))
 	for _, from := range []client.Moment{{Revision: change.ModRevision}, {Time: change.Time}} {
 		q := logQuery{span: client.Prefix("/p/"), from: from}
-		q.after = must.Get(q.lastOlderRevision(ctx, c))
+		q.after = must.In(t).Get(q.lastOlderRevision(ctx, c))
 		last, printed, err := q.print(ctx, &command.Session{Streams: command.Streams{Out: new(strings.Builder)}, Client: c, Output: "json"})
 		must.OK(t, err)
 		must.Equal(t, printed, 1)
