@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/internal/core/unicode15"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/libs/api"
@@ -44,11 +45,16 @@ func (g *Guard) OnLink(interest natsx.Interest, login func() (connected func(Lin
 		return func() {
 			name, account := natsx.LeafNames(conn)
 			principal, _ := accounts.Principal(account)
-			sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", name, natsx.LeafAccount(conn)))
-			identity := hex.EncodeToString(sum[:16]) + "." + principal
+			identity := identityOf(name, natsx.LeafAccount(conn), principal)
 			connected(Link{conn.GetID(), name, identity, account, client.Allow, client.Deny, g.srv, interest, conn})
 		}
 	}))
+}
+
+// identityOf returns Link.Identity. It must not change, because nodes save it and exchange it with other releases.
+func identityOf(name, remoteAccount, principal string) string {
+	sum := sha256.Sum256([]byte(unicode15.Escape(fmt.Sprintf("%q %q", name, remoteAccount))))
+	return hex.EncodeToString(sum[:16]) + "." + principal
 }
 
 // Closed reports whether the link has ended.

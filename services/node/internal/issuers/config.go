@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kvorum/kvorum/internal/core/unicode15"
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
@@ -146,7 +147,7 @@ func digestOf(sorted []settings) string {
 		if len(s.Require) > 0 {
 			entry += fmt.Sprintf("%q", s.Require)
 		}
-		entries = append(entries, entry)
+		entries = append(entries, unicode15.Escape(entry))
 	}
 	sum := sha256.Sum256(fmt.Append(nil, entries))
 	return hex.EncodeToString(sum[:8])
