@@ -119,7 +119,7 @@ function loginWith<T extends Data>(given: Credential<T>, parse: (value: T) => Co
 function keyLogin(bytes: Uint8Array, withJwt: boolean): ConnectionOptions {
   const authenticator = withJwt ? credsAuthenticator(bytes) : nkeyAuthenticator(bytes.filter((byte) => byte > 32));
   try {
-    authenticator("nonce");
+    void authenticator("nonce");
   } catch {
     refuse(withJwt ? "creds is not the content of a NATS credentials file" : "nkey is not the seed of an nkey");
   }

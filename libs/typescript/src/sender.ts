@@ -297,7 +297,7 @@ export class Sender {
     if (call.options.write && !call.latest) call.headers["Request-Id-Floor"] = this.#floor;
     const reply = this.link.inbox + this.#number++;
     try {
-      connection.nats.publish(call.subject, call.body, { reply, headers: MsgHdrsImpl.fromRecord(call.headers as never) });
+      connection.nats.publish(call.subject, call.body, { reply, headers: MsgHdrsImpl.fromRecord(call.headers) });
     } catch (cause) {
       if (!String(cause).includes("max_payload")) throw cause;
       const kind = call.inDoubt ? "timeout" : "too_large"; // too_large would deny that an earlier attempt was applied.
