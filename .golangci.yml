@@ -56,6 +56,9 @@ linters:
       # Close takes a lock only to wait for the handlers that hold it.
       - path: internal/natsbus/internal/peer/peer\.go
         text: SA2001
+      # age deprecates keys that are not post-quantum, but users encrypt their backups with them.
+      - text: "SA1019: filippo.io/age.(ParseRecipients|GenerateX25519Identity) "
+        linters: [staticcheck]
     # The files that the first release (df563af) already had. When one moves, change its entry. Add no other.
     paths:
       - ^internal/badgerstore/(apply_test|count_test|crash_test|damage_test|emptyfiles_test|flush_test|incoming|load_test|machine_test)\.go$

@@ -23,10 +23,10 @@ func errOtherCluster(format string, args ...any) error {
 // checkUID refuses a reply from another cluster. The client reconnects by itself, possibly
 // to a different cluster at the same address, so every reply is checked.
 func (r *recorder) checkUID(uid string) error {
-	switch {
-	case uid == r.uid:
+	switch uid {
+	case r.uid:
 		return nil
-	case uid == "":
+	case "":
 		// A lagging node may not have applied the upgrade yet; identify asks linearizably.
 		return api.Errorf(api.KindUnavailable, "a node reports no cluster UID")
 	}
