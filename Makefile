@@ -156,7 +156,7 @@ docs: ## the generated references of commands and flags
 	go run ./tools/man --markdown --out docs/reference
 
 SITE    := bin/site
-MERMAID := 11.17.2
+MERMAID := 13.0.0
 
 docs-site: ## the manual as a site with search, in bin/site/html; needs Python and npm
 	rm -rf $(SITE)/pages

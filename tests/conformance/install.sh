@@ -12,7 +12,7 @@ exec 3>&1 >&2
 
 # The packages of the previous release run with today's dependencies.
 rm -rf "$dir/released"
-release=4c8c1b0e
+release=4f85c980
 if git cat-file -e "$release^{commit}"; then
 	mkdir -p "$dir/released/$release"
 	git archive $release python typescript | tar -x -C "$dir/released/$release"

@@ -31,7 +31,7 @@ func TestTypeScriptPackage(t *testing.T) {
 	must.OK(t, os.CopyFS(dir, os.DirFS("../../libs/typescript/tests")))
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
 	for _, file := range []string{"package.test.mjs", "hosts.test.mjs", "pages.test.mjs", "overlap.test.mjs", "hints.test.mjs"} {
-		cmd := exec.CommandContext(waittest.Context(t), "node", "--experimental-websocket", file)
+		cmd := exec.CommandContext(waittest.Context(t), "node", file)
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "KVORUM_BIN="+harness.Bin(), "TEST_URL="+c.URLs[0], "TEST_WEBSOCKET=ws://"+c.Websockets[0], npmTools())
 		t.Log(harness.Output(t, cmd))

@@ -62,10 +62,10 @@ func NATSServer(t testing.TB) string {
 // gcc and that library.
 func CompileC(t testing.TB, source string) string {
 	t.Helper()
-	probe := exec.Command("gcc", "-x", "c", "-o", filepath.Join(t.TempDir(), "probe"), "-", "-lnats")
+	probe := exec.Command("gcc", "-std=c23", "-x", "c", "-o", filepath.Join(t.TempDir(), "probe"), "-", "-lnats")
 	probe.Stdin = strings.NewReader("#include <nats/nats.h>\nint main(void) { nats_Close(); return 0; }\n")
 	if out, err := probe.CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: no test in C without gcc and libnats-dev: %v\n%s", err, out)
+		t.Skipf("SKIPPED: no test in C without GCC 16 and libnats-dev: %v\n%s", err, out)
 	}
 	program := filepath.Join(t.TempDir(), "program")
 	Output(t, exec.Command("gcc", "-std=c23", "-O1", "-Wall", "-Wextra", "-Werror", "-o", program, source, "-lnats"))

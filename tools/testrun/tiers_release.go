@@ -40,7 +40,7 @@ func releasePhases(g groups) []phase {
 		{name: "issuers", about: "logins with the tokens of Kubernetes and of an OIDC provider", slots: 4, needs: programs, mandatory: true,
 			requires: requirement{controlPlanePath + " && have kube-apiserver kubectl node npm", "kube-apiserver, kubectl, and Node with npm"},
 			steps: []step{
-				{script: `npm install --prefix "$TESTRUN_WORK/oidc" --no-audit --no-fund --ignore-scripts oidc-provider@9.16.1`},
+				{script: `npm install --prefix "$TESTRUN_WORK/oidc" --no-audit --no-fund --ignore-scripts oidc-provider@9.17.0`},
 				{dirs: []string{"tests/tokens"}, run: "^Test(Kubernetes|OIDCProvider)$", env: controlPlanePath + ` KVORUM_TEST_OIDC_PROVIDER="$TESTRUN_WORK/oidc"`},
 			}},
 		{name: "kubernetes", about: "the chart on a real control plane", slots: alone, requires: controlPlane, mandatory: true,
