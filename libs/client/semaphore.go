@@ -34,7 +34,7 @@ func SemaphoreHolder(text string) SemaphoreOption { return func(m *Semaphore) { 
 
 // NewSemaphore returns the semaphore of that name, for a session. limit must be at least 1.
 func NewSemaphore(s *Session, name string, limit int, opts ...SemaphoreOption) *Semaphore {
-	m := &Semaphore{seat: seat{s: s, name: slots.Queue(name)}, base: name, limit: limit}
+	m := &Semaphore{s: s, name: slots.Queue(name), base: name, limit: limit}
 	for _, o := range opts {
 		o(m)
 	}

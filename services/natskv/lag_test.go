@@ -20,7 +20,7 @@ func (n *replayingNode) BucketID(string) (uint64, int64) { return 1, n.applied.A
 
 func TestUpdatesOnlyWatchWaitsForALaggingNode(t *testing.T) {
 	t.Parallel()
-	node := &replayingNode{fakeNode: fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}
+	node := &replayingNode{feeds: make(chan func(*nats.Msg), 1000)}
 	node.put("a", 3)
 	nc := serveNode(t, node, NewMetrics())
 	create := func() string {
@@ -56,7 +56,7 @@ func (n *isolatedNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg
 
 func TestConsumerInfoWithoutALeaderDoesNotAskTheStore(t *testing.T) {
 	t.Parallel()
-	node := &isolatedNode{fakeNode: fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}
+	node := &isolatedNode{feeds: make(chan func(*nats.Msg), 1000)}
 	node.put("a", 1)
 	nc := serveNode(t, node, NewMetrics())
 	createPull(t, nc, "c", "")

@@ -14,7 +14,7 @@ import (
 
 func TestLostWritesAreCountedAndLogged(t *testing.T) {
 	var log strings.Builder
-	s := &session{service: &service{Config: Config{Metrics: NewMetrics(), Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
+	s := &session{service: &service{Metrics: NewMetrics(), Logger: slog.New(slog.NewTextHandler(&log, nil))}}
 	write, ack := &request{session: s, op: opWrite}, &request{session: s, op: opAck}
 	write.refuse()
 	write.fail(jsapi.Unavailable.Errorf("no leader"))

@@ -71,7 +71,7 @@ func TestMetricsExist(t *testing.T) {
 // Every alert leads to a section that says what to do, also from the guide.
 func TestAlertsAreExplained(t *testing.T) {
 	known, sections := text(t, guide), map[string]bool{}
-	for _, line := range strings.Split(text(t, operations), "\n") {
+	for line := range strings.SplitSeq(text(t, operations), "\n") {
 		if title, ok := strings.CutPrefix(line, "### "); ok {
 			sections["#"+strings.ReplaceAll(strings.ToLower(title), " ", "-")] = true
 		}

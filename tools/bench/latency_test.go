@@ -11,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
-	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // A stalled server delays all requests that are due meanwhile, also those that cannot be sent.
@@ -46,8 +45,8 @@ func TestLatencyReport(t *testing.T) {
 	}{{"3000", 9, 6}, {"lone", 2, 1}, {"1000", 3, 4}} {
 		row := "latency-get/2ms/all/" + x.load
 		r.Rows = append(r.Rows, row)
-		r.add(row, drivers.Zoned, result{Latency: stats.Latency{P50: x.ours, P99: 10}})
-		r.add(row, "etcd", result{Latency: stats.Latency{P50: x.etcds, P99: 20}})
+		r.add(row, drivers.Zoned, result{P50: x.ours, P99: 10})
+		r.add(row, "etcd", result{P50: x.etcds, P99: 20})
 	}
 	if got, want := latencyGrid(r, "get")[2][:7], []string{"2 ms", "all", "1000", "3.00", "4.00", "10.0", "20.0"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)

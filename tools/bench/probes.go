@@ -33,7 +33,7 @@ func (b *bench) startProbes(ctx context.Context, s drivers.System) (*probes, err
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	p := &probes{gaps: gaps{each: make([]gap, 1)}}
+	p := &probes{each: make([]gap, 1)}
 	p.reset(time.Now())
 	send := func(n int) {
 		began := time.Now()

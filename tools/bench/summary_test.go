@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/page"
-	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // copyOfSummary returns the path of a copy of the published page, and its text.
@@ -43,7 +42,7 @@ func sectionReport(t *testing.T, name string) *report {
 		for _, row := range o.names() {
 			for _, tail := range []float64{10, 30, 20} {
 				if o.wanted(row, system, 0) {
-					res := result{Ops: int64(n * 80_010), Elapsed: 8 * time.Second, Latency: stats.Latency{P50: n, P99: n * tail},
+					res := result{Ops: int64(n * 80_010), Elapsed: 8 * time.Second, P50: n, P99: n * tail,
 						Failover: &failedOver{ProbeGap: 100 * n, OtherNodes: writerGroup{200 * n, 1}, FailedNode: writerGroup{1000 * n, 5}}}
 					res.NodePeak, res.CPUSeconds = int64(n*50*mebi), n
 					res.parts = []part{{"put", res}, {"get", res}}

@@ -25,11 +25,9 @@ func (r *release) packaged(t target, format string) file {
 		License:     "Apache-2.0",
 		Description: "distributed key-value store for coordination data\nConfiguration, leader election, service registration and locks, over NATS and\nwith etcd's API. Installing starts nothing.",
 		MTime:       r.time, DisableGlobbing: true,
-		Overridables: nfpm.Overridables{
-			Depends: []string{"systemd"},
-			Scripts: nfpm.Scripts{PostInstall: scripts("installed"), PreRemove: scripts("removing"), PostRemove: scripts("removed")},
-			RPM:     nfpm.RPM{BuildHost: "localhost"},
-		},
+		Depends: []string{"systemd"},
+		Scripts: nfpm.Scripts{PostInstall: scripts("installed"), PreRemove: scripts("removing"), PostRemove: scripts("removed")},
+		RPM:     nfpm.RPM{BuildHost: "localhost"},
 	})
 	packager, err := nfpm.Get(format)
 	if err != nil {

@@ -68,7 +68,7 @@ func (p *page) text(s string) {
 func (p *page) fill(s string) {
 	const width = 76 // of the source
 	line := ""
-	for _, word := range strings.Fields(s) {
+	for word := range strings.FieldsSeq(s) {
 		if len(escape(line+word)) > width && line != "" {
 			p.WriteString(escape(strings.TrimSpace(line)) + "\n")
 			line = ""

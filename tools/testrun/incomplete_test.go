@@ -73,7 +73,7 @@ func TestRaceReportIsFoundInAnyDirectory(t *testing.T) {
 
 func TestRepeatKeepsCountAndBase(t *testing.T) {
 	t.Setenv("KVORUM_TEST_SINCE", "main")
-	j := job{runner: &runner{options: options{seed: 7, count: 20}}, phase: phase{name: "p", budget: time.Minute}}
+	j := job{runner: &runner{seed: 7, count: 20}, phase: phase{name: "p", budget: time.Minute}}
 	check(t, j.repeat(""), []string{"KVORUM_TEST_SINCE='main' sh tests/run.sh -seed 7 -count 20 p"}, nil)
 }
 

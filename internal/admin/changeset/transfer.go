@@ -66,7 +66,7 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 		targets[target.Key] = target
 	}
 	// With Prune, a plan checks that no key was added to its prefix.
-	p := &TransferPlan{Plan: Plan{Prefix: t.Source, Options: Options{Prune: t.Prefix}, Revision: at.Revision}}
+	p := &TransferPlan{Prefix: t.Source, Options: Options{Prune: t.Prefix}, Revision: at.Revision}
 	for source, err := range c.ListAt(ctx, t.span(t.Source), at) {
 		if err == nil {
 			err = t.add(p, &source, targets)

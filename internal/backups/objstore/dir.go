@@ -78,11 +78,11 @@ func (d Dir) AbortUploads(ctx context.Context, match func(string, time.Time) boo
 		return err
 	}
 	for _, e := range entries {
-		dash := strings.LastIndexByte(e.Name(), '-')
-		if dash < 0 || e.Name()[0] != '.' {
+		hidden, _, found := strings.CutLast(e.Name(), "-")
+		if !found || e.Name()[0] != '.' {
 			continue
 		}
-		if info, failed := e.Info(); failed == nil && match(e.Name()[1:dash], info.ModTime()) {
+		if info, failed := e.Info(); failed == nil && match(hidden[1:], info.ModTime()) {
 			err = errors.Join(err, d.Remove(ctx, e.Name()))
 		}
 	}

@@ -31,7 +31,7 @@ func (v *View) sign(text string) string {
 
 // Holder verifies a token, and returns the user for whom it was created. now is in seconds since 1970.
 func (v *View) Holder(token string, now int64) (*command.AuthUser, error) {
-	text, signature, _ := cutLast(token)
+	text, signature, _ := strings.CutLast(token, ".")
 	if len(v.Settings.TokenKey) == 0 || !hmac.Equal([]byte(signature), []byte(v.sign(text))) {
 		return nil, errBadToken
 	}
@@ -48,18 +48,10 @@ func (v *View) Holder(token string, now int64) (*command.AuthUser, error) {
 
 // Expiry returns the expiry time of a token that Holder has accepted.
 func Expiry(token string) int64 {
-	text, _, _ := cutLast(token)
-	_, seconds, _ := cutLast(text)
+	text, _, _ := strings.CutLast(token, ".")
+	_, seconds, _ := strings.CutLast(text, ".")
 	expiry, _ := strconv.ParseInt(seconds, 10, 64) // Holder has checked it
 	return expiry
-}
-
-func cutLast(s string) (before, after string, found bool) {
-	i := strings.LastIndexByte(s, '.')
-	if i < 0 {
-		return "", s, false
-	}
-	return s[:i], s[i+1:], true
 }
 
 var errBadToken = api.Errorf(api.KindUnauthenticated, "the token is invalid or has expired: log in again")

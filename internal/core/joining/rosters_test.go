@@ -19,7 +19,7 @@ func after(changes uint64, voters, learners, removed []uint64) *command.Roster {
 
 // knows is the reply of a member.
 func knows(r *command.Roster, term uint64, leading bool) Reply {
-	return Reply{Membership: Membership{Incarnation: 7, State: StateMember, Roster: r}, Term: term, Leading: leading}
+	return Reply{Incarnation: 7, State: StateMember, Roster: r, Term: term, Leading: leading}
 }
 
 // Node b has lost its disk, and knows the founders a, b and c. The others know better.

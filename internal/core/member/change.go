@@ -141,7 +141,7 @@ func (m *Member) promote() {
 		}
 		if m.caughtUp(n.Id) && !n.StaysLearner && len(m.asked) == 0 { // caughtUp comes first, so that the lag is always measured
 			c := &command.Change{Change: &command.Change_Promote{Promote: n.Id}}
-			m.Change(Request{Proposal: replica.Proposal{Deadline: m.now + int64(m.timing.Request()), Tag: promotion{}}}, c)
+			m.Change(Request{Deadline: m.now + int64(m.timing.Request()), Tag: promotion{}}, c)
 		}
 	}
 }

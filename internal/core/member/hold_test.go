@@ -7,7 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -52,7 +51,7 @@ func (s *solo) want(what string, want ...string) {
 func TestRequestsWaitForALeader(t *testing.T) {
 	s := newSolo(t, 1, 2, 3)
 	s.put("a", 5000)
-	s.in.Leads = append(s.in.Leads, Request{Proposal: replica.Proposal{Tag: "b", Deadline: s.now + 500*millisecond}})
+	s.in.Leads = append(s.in.Leads, Request{Tag: "b", Deadline: s.now + 500*millisecond})
 	s.step(1)
 	s.want("without a leader")
 	s.put("c", 5000)
@@ -69,7 +68,7 @@ func TestRequestsWaitForOwnElection(t *testing.T) {
 	s := newSolo(t, 1)
 	led := 0
 	s.put("a", 5000)
-	s.in.Leads = append(s.in.Leads, Request{Proposal: replica.Proposal{Tag: "b", Deadline: s.now + 1e12}, Lead: func(Request) { led++ }})
+	s.in.Leads = append(s.in.Leads, Request{Tag: "b", Deadline: s.now + 1e12, Lead: func(Request) { led++ }})
 	s.step(1)
 	s.lead()
 	s.settle()
@@ -113,7 +112,7 @@ func TestRequestsWaitForTooLong(t *testing.T) {
 
 func TestTooManyWaitForALeader(t *testing.T) {
 	s := newSolo(t, 1, 2, 3)
-	large := Request{Proposal: replica.Proposal{Tag: "large", Deadline: s.now + 1e12}, Bytes: heldBytesMax/2 + 1}
+	large := Request{Tag: "large", Deadline: s.now + 1e12, Bytes: heldBytesMax/2 + 1}
 	s.in.Leads = []Request{large, large}
 	s.step(1)
 	s.want("too many bytes", "large overloaded")
@@ -156,7 +155,7 @@ func TestTooManyPassedOn(t *testing.T) {
 	s := newSolo(t, 1, 2, 3)
 	s.follow(5)
 	s.step(1)
-	r := Request{Proposal: replica.Proposal{Tag: "long", Deadline: s.now + 60_000*millisecond}}
+	r := Request{Tag: "long", Deadline: s.now + 60_000*millisecond}
 	s.in.Leads = slices.Repeat([]Request{r}, waitsPassedMax+1)
 	s.step(1)
 	first := s.passes[0]

@@ -66,7 +66,7 @@ func (s backupStore) ReadAt(ts store.TS, revision int64) (store.View, error) {
 }
 
 func (s backupStore) Read(view store.View, ts store.TS) save.State {
-	return backupState{s.p.state(&pending.Source{Reader: stored.Reader{View: view, TS: ts, Budget: s.p.budget}})}
+	return backupState{s.p.state(&pending.Source{View: view, TS: ts, Budget: s.p.budget})}
 }
 
 func (s backupStore) Events(revision int64) ([]*kvpb.Event, bool, error) {

@@ -209,7 +209,7 @@ type deletedKey struct {
 // hasImmediate says that the command also has immediate changes, which may have deleted keys of the range.
 func scanDeferred(src *pending.Source, r deferredRange, hasImmediate bool, limit *limits, fn func(*stored.Item) error) error {
 	// The range is hidden from the command's timestamp on, so the scan reads the state just before the command.
-	before := &pending.Source{Reader: stored.Reader{View: src.View, TS: src.TS - 1, ViewTS: src.ViewTS}, Overlay: src.Overlay}
+	before := &pending.Source{View: src.View, TS: src.TS - 1, ViewTS: src.ViewTS, Overlay: src.Overlay}
 	// The cache of live keys lets a scan skip old versions, but such a scan reads whole values. So a very large
 	// delete does not use the cache, and a large one stops using it after limit.liveValueBytes of values.
 	if r.keys <= max(limit.listedEvents, limit.deleteKeys) {

@@ -104,26 +104,26 @@ func (b *batch) checkRemovals(c *command.Command) error {
 
 // BucketInfo returns a bucket with as much of its state as the principal may see.
 func (p *Published) BucketInfo(principal string, r *kvpb.BucketInfoRequest) (*kvpb.BucketResponse, error) {
-	return readBuckets(p, func(s *buckets.Snapshot) (*kvpb.BucketResponse, error) { return s.Info(principal, r.Name) })
+	return p.readBuckets(func(s *buckets.Snapshot) (*kvpb.BucketResponse, error) { return s.Info(principal, r.Name) })
 }
 
 // BucketList lists the buckets in which the principal may read or write a key.
 func (p *Published) BucketList(principal string, r *kvpb.BucketListRequest) (*kvpb.BucketListResponse, error) {
-	return readBuckets(p, func(s *buckets.Snapshot) (*kvpb.BucketListResponse, error) { return s.List(principal, r) })
+	return p.readBuckets(func(s *buckets.Snapshot) (*kvpb.BucketListResponse, error) { return s.List(principal, r) })
 }
 
 // BucketGet returns the last entry of a key, or the entry of a revision.
 func (p *Published) BucketGet(principal string, r *kvpb.BucketGetRequest) (*kvpb.BucketGetResponse, error) {
-	return readBuckets(p, func(s *buckets.Snapshot) (*kvpb.BucketGetResponse, error) { return s.Get(principal, r) })
+	return p.readBuckets(func(s *buckets.Snapshot) (*kvpb.BucketGetResponse, error) { return s.Get(principal, r) })
 }
 
 // BucketEntries returns a page of entries in the order of their positions.
 func (p *Published) BucketEntries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
-	return readBuckets(p, func(s *buckets.Snapshot) (*kvpb.BucketEntriesResponse, error) { return s.Entries(r) })
+	return p.readBuckets(func(s *buckets.Snapshot) (*kvpb.BucketEntriesResponse, error) { return s.Entries(r) })
 }
 
 // readBuckets calls read with a snapshot of the buckets. It never returns a nil response, even with an error.
-func readBuckets[R any](p *Published, read func(*buckets.Snapshot) (*R, error)) (*R, error) {
+func (p *Published) readBuckets[R any](read func(*buckets.Snapshot) (*R, error)) (*R, error) {
 	p, view, err := p.open()
 	if err != nil {
 		return new(R), err

@@ -105,7 +105,7 @@ func (s *featureState) Value(key []byte, at store.TS) ([]byte, error) {
 	switch {
 	case at == 0:
 	case s.p == nil && at >= s.src.ViewTS:
-		src = &pending.Source{Reader: stored.Reader{View: s.src.View, TS: at}, Overlay: s.src.Overlay}
+		src = &pending.Source{View: s.src.View, TS: at, Overlay: s.src.Overlay}
 	default:
 		view, err := s.m.st.Read(at)
 		if s.p != nil && errors.Is(err, store.ErrDiscarded) {

@@ -241,7 +241,7 @@ func (r *modelRun) entry(c *command.Command) {
 // background, it can predict none about buckets until it has observed which are gone.
 func (r *modelRun) apply(step *modelStep, n int, draw func() *command.Command) {
 	m, before := r.model, r.leader.m.Published()
-	e := modelEntry{Entry: Entry{Index: r.last() + 1, Term: before.Term + r.Uint64N(10)/9, Time: r.time}}
+	e := modelEntry{Index: r.last() + 1, Term: before.Term + r.Uint64N(10)/9, Time: r.time}
 	var want []Result
 	var last *command.Command
 	for sweeping := false; n > 0 && last == nil; n-- {

@@ -55,7 +55,7 @@ func fill(out *strings.Builder, term, body string, width int) {
 	}
 	indent := strings.Repeat(" ", utf8.RuneCountInString(term))
 	line, empty := term, true
-	for _, word := range strings.Fields(body) {
+	for word := range strings.FieldsSeq(body) {
 		if !empty && utf8.RuneCountInString(line+" "+word) > width {
 			out.WriteString(line + "\n")
 			line, empty = indent[:max(0, min(len(indent), width-utf8.RuneCountInString(word)))], true // a long word starts further left

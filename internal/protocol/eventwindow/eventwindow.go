@@ -75,7 +75,7 @@ type chunk[E Event] struct {
 
 // New returns an empty window for the events after a position.
 func New[E Event](limits Limits, from api.Position) Window[E] {
-	return Window[E]{View: View[E]{from: from}, limits: limits}
+	return Window[E]{from: from, limits: limits}
 }
 
 // Reset drops all events, and continues after a position.

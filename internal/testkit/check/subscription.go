@@ -54,7 +54,7 @@ func (s *Subscription) matches(subj string) bool {
 // A subscriber is owed the events after its revision After. It may get earlier ones, and is then owed the later events of those
 // keys too. At a node, it must get them once and in order. Behind a leaf link, its last event of each key must be the newest.
 func Subscriptions(start int64, events []*kvpb.Event, subscriptions []Subscription) error {
-	p := published{truth: truth{events: events}, start: start}
+	p := published{events: events, start: start}
 	for _, e := range events {
 		p.messages = append(p.messages, messageOf(e))
 	}

@@ -126,6 +126,6 @@ func (f fields) bucketEntries(m proto.Message) bool {
 	return true
 }
 
-func readOptional(r *reader) *int64 { return proto.Int64(r.int64()) }
+func readOptional(r *reader) *int64 { return new(r.int64()) }
 
 func writeOptional(w *writer, n *int64) { w.int64(*n) }

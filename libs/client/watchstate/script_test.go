@@ -38,7 +38,7 @@ func TestRules(t *testing.T) {
 	datadriven.RunTest(t, "testdata/rules", func(t *testing.T, d *datadriven.TestData) string {
 		s := newScript(t, d.Cmd, d.CmdArgs)
 		var out strings.Builder
-		for _, line := range strings.Split(d.Input, "\n") {
+		for line := range strings.SplitSeq(d.Input, "\n") {
 			fmt.Fprintln(&out, s.do(line))
 		}
 		return out.String()
@@ -118,8 +118,7 @@ func (s *script) do(line string) string {
 		s.state.Answer(s.question(), watchstate.Answer{Events: events, Through: through, More: more})
 		s.asked = nil
 	case "compacted":
-		var e *api.Error
-		if errors.As(s.state.Compacted(s.question(), number(s.t, positions[0])), &e) {
+		if e, ok := errors.AsType[*api.Error](s.state.Compacted(s.question(), number(s.t, positions[0]))); ok {
 			return fmt.Sprintf("ends: %s %d", e.Kind, e.Compacted)
 		}
 		s.asked = nil

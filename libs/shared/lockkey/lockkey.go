@@ -34,10 +34,9 @@ func Short(key []byte) (name []byte, lease int64, ok bool) {
 
 // Name returns the name of the lock for which a key contends, in either form. lease is the one to which the key is attached.
 func Name(key string, lease int64) (name string, ok bool) {
-	slash := strings.LastIndexByte(key, '/')
-	if slash < 1 || lease == 0 {
+	name, id, found := strings.CutLast(key, "/")
+	if !found || name == "" || lease == 0 {
 		return "", false
 	}
-	id := key[slash+1:]
-	return key[:slash], id == fmt.Sprintf("%016x", uint64(lease)) || id == strconv.FormatInt(lease, 16)
+	return name, id == fmt.Sprintf("%016x", uint64(lease)) || id == strconv.FormatInt(lease, 16)
 }

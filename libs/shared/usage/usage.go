@@ -91,11 +91,11 @@ func ID(host string, number uint64) string { return host + ":" + strconv.FormatU
 
 // SplitID is the inverse of ID.
 func SplitID(id string) (host string, number uint64, err error) {
-	i := strings.LastIndexByte(id, ':')
-	if number, err = strconv.ParseUint(id[i+1:], 10, 64); i < 1 || err != nil || id != ID(id[:i], number) {
+	host, digits, _ := strings.CutLast(id, ":")
+	if number, err = strconv.ParseUint(digits, 10, 64); host == "" || err != nil || id != ID(host, number) {
 		return "", 0, api.Errorf(api.KindBadRequest, "%q is not the id of a connection, such as node-1:42: see `kvorum clients`", Clip(id))
 	}
-	return id[:i], number, nil
+	return host, number, nil
 }
 
 // Exceeded returns the error for a user who is over a limit. unit follows the limit in the message.

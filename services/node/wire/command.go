@@ -29,7 +29,7 @@ func (r *Request) completeWrite(h headers) error {
 		c.Note = api.UnescapeText(note)
 	}
 	if conditional {
-		c.IfRevision = proto.Int64(rev)
+		c.IfRevision = new(rev)
 	}
 	if err := mvcc.CheckWithin(c, r.limits); err != nil {
 		return err

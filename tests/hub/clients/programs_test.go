@@ -176,7 +176,7 @@ func startConsole(t *testing.T, store *harness.Cluster, flags ...string) *browse
 	store.Until("the console", func(context.Context) bool { return strings.Contains(console.Log(), "serving the console") })
 	jar, err := cookiejar.New(nil)
 	must.OK(t, err)
-	return &browser{Client: http.Client{Jar: jar, Timeout: timeout}, t: t, base: "http://" + address}
+	return &browser{Jar: jar, Timeout: timeout, t: t, base: "http://" + address}
 }
 
 func (b *browser) do(method, path string, form url.Values) string {

@@ -165,7 +165,7 @@ func (k *kubelet) schedule(p *pod) (names []string, ok bool) {
 			err = k.prepare(p)
 		}
 		if err == nil && !realScheduler { // only a pod with a machine terminates gracefully
-			binding := core.Binding{ObjectMeta: meta.ObjectMeta{Name: p.Name, UID: p.UID}, Target: core.ObjectReference{Name: "local"}}
+			binding := core.Binding{Name: p.Name, UID: p.UID, Target: core.ObjectReference{Name: "local"}}
 			err = k.call(p.deleted, http.MethodPost, k.path("pods/"+p.Name+"/binding"), binding, nil)
 		}
 		if err == nil {

@@ -34,7 +34,7 @@ func complete(ctx context.Context, out io.Writer, args []string) error {
 		return nil
 	}
 	typed := words[len(words)-1]
-	s := &command.Session{Streams: Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}}
+	s := &command.Session{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}
 	defer func() { s.Token.Close() }()
 	candidates, kind, flag := analyseLine(s, words[1:len(words)-1], typed)
 	if kind == fileArgument {

@@ -141,14 +141,14 @@ func (u *upload) complete(body *payload, conditional bool) error {
 		ifNoneMatch = aws.String("*")
 	}
 	if u.id == nil {
-		_, err := send(u.ctx, s, s.api.PutObject, &awss3.PutObjectInput{
+		_, err := s.send(u.ctx, s.api.PutObject, &awss3.PutObjectInput{
 			Bucket: &s.bucket, Key: s.key(u.name), IfNoneMatch: ifNoneMatch, Body: body, ContentMD5: contentMD5(u.filling),
 			ContentType: aws.String(contentType), Metadata: map[string]string{tokenKey: u.token},
 			ServerSideEncryption: s.encryption.algorithm, SSEKMSKeyId: s.encryption.kmsKey,
 		}, body)
 		return err
 	}
-	_, err := send(u.ctx, s, s.api.CompleteMultipartUpload, &awss3.CompleteMultipartUploadInput{
+	_, err := s.send(u.ctx, s.api.CompleteMultipartUpload, &awss3.CompleteMultipartUploadInput{
 		Bucket: &s.bucket, Key: s.key(u.name), IfNoneMatch: ifNoneMatch, UploadId: u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
 	}, nil)
 	return err

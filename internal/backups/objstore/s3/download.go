@@ -24,7 +24,7 @@ func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 }
 
 func (s *Store) open(ctx context.Context, name string) (*download, error) {
-	object, err := call(ctx, s, s.api.GetObject, &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
+	object, err := s.call(ctx, s.api.GetObject, &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
 	if err != nil {
 		return nil, s.openFailed(ctx, name, err)
 	}
@@ -81,7 +81,7 @@ func (d *download) tryRead(p []byte) (int, error) {
 	if d.broken {
 		s := d.store
 		in := &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(d.name), IfMatch: d.etag, Range: aws.String(fmt.Sprintf("bytes=%d-", d.offset))}
-		object, err := send(d.ctx, s, s.api.GetObject, in, nil)
+		object, err := s.send(d.ctx, s.api.GetObject, in, nil)
 		if err != nil {
 			return 0, err
 		}

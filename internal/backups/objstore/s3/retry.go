@@ -93,9 +93,9 @@ func isOutage(err error) bool {
 type operation[In, Out any] = func(context.Context, *In, ...func(*awss3.Options)) (*Out, error)
 
 // call is like send, but keeps repeating the request during an outage.
-func call[In, Out any](ctx context.Context, s *Store, op operation[In, Out], in *In, body *payload) (out *Out, err error) {
+func (s *Store) call[In, Out any](ctx context.Context, op operation[In, Out], in *In, body *payload) (out *Out, err error) {
 	err = s.outlastOutage(ctx, func() (err error) {
-		out, err = send(ctx, s, op, in, body)
+		out, err = s.send(ctx, op, in, body)
 		return err
 	})
 	return out, err
@@ -103,7 +103,7 @@ func call[In, Out any](ctx context.Context, s *Store, op operation[In, Out], in 
 
 // send sends a request to the bucket's region, with the SDK's retries. If the server's error response names another region, send
 // repeats the request there. body is the request's body, or nil.
-func send[In, Out any](ctx context.Context, s *Store, op operation[In, Out], in *In, body *payload) (*Out, error) {
+func (s *Store) send[In, Out any](ctx context.Context, op operation[In, Out], in *In, body *payload) (*Out, error) {
 	for repeated := false; ; repeated = true {
 		if body != nil {
 			if _, err := body.Seek(0, io.SeekStart); err != nil {

@@ -105,7 +105,7 @@ func (s *Store) key(name string) *string { return aws.String(s.prefix + name) }
 func (s *Store) List(ctx context.Context) (all []objstore.Object, err error) {
 	in := &awss3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.prefix, Delimiter: aws.String("/")}
 	for {
-		page, err := call(ctx, s, s.api.ListObjectsV2, in, nil)
+		page, err := s.call(ctx, s.api.ListObjectsV2, in, nil)
 		if err != nil {
 			return nil, s.failed(ctx, "", err)
 		}
@@ -132,7 +132,7 @@ func (s *Store) List(ctx context.Context) (all []objstore.Object, err error) {
 // isListed reports whether a listing shows an object. One result is enough, because a key sorts before all keys that begin with
 // it.
 func (s *Store) isListed(ctx context.Context, name string) (bool, error) {
-	page, err := call(ctx, s, s.api.ListObjectsV2, &awss3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: s.key(name), MaxKeys: aws.Int32(1)}, nil)
+	page, err := s.call(ctx, s.api.ListObjectsV2, &awss3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: s.key(name), MaxKeys: aws.Int32(1)}, nil)
 	switch {
 	case err != nil:
 		return false, err
@@ -144,7 +144,7 @@ func (s *Store) isListed(ctx context.Context, name string) (bool, error) {
 
 // Remove implements objstore.Store. In a bucket with versioning, it adds a delete marker.
 func (s *Store) Remove(ctx context.Context, name string) error {
-	_, err := send(ctx, s, s.api.DeleteObject, &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
+	_, err := s.send(ctx, s.api.DeleteObject, &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
 	err = s.failed(ctx, name, err)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -156,7 +156,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 func (s *Store) AbortUploads(ctx context.Context, match func(string, time.Time) bool) (failure error) {
 	in := &awss3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &s.prefix, Delimiter: aws.String("/")}
 	for {
-		page, err := send(ctx, s, s.api.ListMultipartUploads, in, nil)
+		page, err := s.send(ctx, s.api.ListMultipartUploads, in, nil)
 		if refusalOf(err).code == "NoSuchUpload" {
 			return failure
 		} else if err != nil {
@@ -181,7 +181,7 @@ func (s *Store) AbortUploads(ctx context.Context, match func(string, time.Time) 
 }
 
 func (s *Store) abort(ctx context.Context, name string, id *string) error {
-	_, err := send(ctx, s, s.api.AbortMultipartUpload, &awss3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: s.key(name), UploadId: id}, nil)
+	_, err := s.send(ctx, s.api.AbortMultipartUpload, &awss3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: s.key(name), UploadId: id}, nil)
 	return err
 }
 

@@ -43,7 +43,7 @@ func (s *Store) Create(ctx context.Context, name string) (objstore.Upload, error
 }
 
 func (s *Store) head(ctx context.Context, name string) (*awss3.HeadObjectOutput, error) {
-	return call(ctx, s, s.api.HeadObject, &awss3.HeadObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
+	return s.call(ctx, s.api.HeadObject, &awss3.HeadObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
 }
 
 // upload sends one part in the background while the next is filled. An object of a single part
@@ -86,7 +86,7 @@ func (u *upload) Write(p []byte) (written int, err error) {
 // with the parts or the completion.
 func (u *upload) begin() error {
 	s := u.store
-	created, err := call(u.ctx, s, s.api.CreateMultipartUpload, &awss3.CreateMultipartUploadInput{
+	created, err := s.call(u.ctx, s.api.CreateMultipartUpload, &awss3.CreateMultipartUploadInput{
 		Bucket: &s.bucket, Key: s.key(u.name), ContentType: aws.String(contentType), Metadata: map[string]string{tokenKey: u.token},
 		ServerSideEncryption: s.encryption.algorithm, SSEKMSKeyId: s.encryption.kmsKey,
 	}, nil)
@@ -113,7 +113,7 @@ func (u *upload) sendPart() error {
 	u.sending, u.filling, u.sent = u.filling, u.sending[:0], make(chan error, 1)
 	go func() {
 		number, body := aws.Int32(int32(len(u.parts)+1)), newPayload(u.sending)
-		part, err := call(u.ctx, s, s.api.UploadPart, &awss3.UploadPartInput{
+		part, err := s.call(u.ctx, s.api.UploadPart, &awss3.UploadPartInput{
 			Bucket: &s.bucket, Key: s.key(u.name), UploadId: u.id, PartNumber: number, Body: body, ContentMD5: contentMD5(u.sending),
 		}, body)
 		if err == nil {

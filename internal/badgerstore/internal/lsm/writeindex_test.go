@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math"
 	"testing"
-
-	"github.com/kvorum/kvorum/internal/core/store"
 )
 
 // The keys share a few hashes, whose slots wrap around the end of the table.
@@ -20,7 +18,7 @@ func TestWriteIndexCollisions(t *testing.T) {
 		if slot.hash != 0 {
 			t.Fatalf("new key %d has the slot of key %d", n, slot.at)
 		}
-		*slot, list = indexSlot{hash(n), int32(n)}, append(list, write{Mutation: store.Mutation{Key: key}})
+		*slot, list = indexSlot{hash(n), int32(n)}, append(list, write{Key: key})
 		for i, w := range list {
 			if got := *x.slot(list, w.Key, hash(i)); got != (indexSlot{hash(i), int32(i)}) {
 				t.Fatalf("key %d of %d has slot %+v", i, len(list), got)

@@ -141,7 +141,7 @@ func (b *Bus) options(password string) (*server.Options, error) {
 		},
 	}
 	embedded.SetTimeouts(opts, b.cfg.timing(), 1)
-	opts.CustomRouterAuthentication = &embedded.RouteAuth{Bus: "peer", Secrets: embedded.Secrets{Primary: b.cfg.Secret, Secondary: b.cfg.SecondarySecret}}
+	opts.CustomRouterAuthentication = &embedded.RouteAuth{Bus: "peer", Primary: b.cfg.Secret, Secondary: b.cfg.SecondarySecret}
 	for _, name := range []string{accountRaft, accountSnapshot, accountForward} {
 		acc := server.NewAccount(name)
 		opts.Accounts = append(opts.Accounts, acc)

@@ -17,7 +17,7 @@ func TestOldVerdictIsNotShown(t *testing.T) {
 		get := func() (Report, bool) {
 			ctx, cancel := context.WithTimeout(t.Context(), verdictWait)
 			defer cancel()
-			return x.get(ctx, nil, func() Report { started++; return Report{Verdict: diagnosis.Verdict{Level: <-results}} })
+			return x.get(ctx, nil, func() Report { started++; return Report{Level: <-results} })
 		}
 		results <- diagnosis.Healthy
 		get()

@@ -136,7 +136,7 @@ func KeyPage(v *page.Visit) error {
 	if err != nil {
 		return err
 	}
-	view := keyView{KeyValue: client.KeyValue{Key: key}, May: r, Crumbs: page.Crumbs(key), Name: nameOf(key), NATS: natsViewOf(v.Client, key)}
+	view := keyView{Key: key, May: r, Crumbs: page.Crumbs(key), Name: nameOf(key), NATS: natsViewOf(v.Client, key)}
 	kv, err := v.Get(v.Ctx, key)
 	switch {
 	case errors.Is(err, client.ErrNotFound):

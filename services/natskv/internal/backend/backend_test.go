@@ -143,7 +143,7 @@ func TestWriteWithoutIDIsNotRepeated(t *testing.T) {
 func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, kind := range []api.Kind{api.KindUnauthenticated, api.KindUnknownOperation, api.KindNoSpace, api.KindOverloaded} {
 		var got error
-		c := &call{Request: Request{Write: true, MsgID: "id"}, unknown: true, done: func(_ *nats.Msg, err error) { got = err }}
+		c := &call{Write: true, MsgID: "id", unknown: true, done: func(_ *nats.Msg, err error) { got = err }}
 		new(forwarder).settle(c, refusal(kind), nil)
 		if !strings.Contains(got.Error(), "may have taken effect") {
 			t.Errorf("%s: %v", kind, got)

@@ -28,7 +28,7 @@ func pageOf(entries int) *kvpb.BucketEntriesResponse {
 
 func TestDecodePage(t *testing.T) {
 	stored := pageOf(200)
-	want := storedPage{page: page{more: true}, revision: 900, count: 5000, bucketID: 1 << 63}
+	want := storedPage{more: true, revision: 900, count: 5000, bucketID: 1 << 63}
 	for _, e := range stored.Entries {
 		entry := jsapi.EntryOf("b", e.Event)
 		entry.ValueBytes = e.ValueBytes

@@ -26,7 +26,7 @@ func (n *limitedNode) AdmitWatch(_, _ string, end func(error)) (func(), error) {
 }
 
 func limitedSet(n *limitedNode) *Set {
-	return &Set{Options: Options{Node: n}, byID: map[ID]*consumer{}, overLimit: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode)}
+	return &Set{Node: n, byID: map[ID]*consumer{}, overLimit: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode)}
 }
 
 // count adds a consumer, which is a replacement if it has a start.

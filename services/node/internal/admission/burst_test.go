@@ -22,7 +22,7 @@ func TestBurstWaitsInOrderWithinItsBounds(t *testing.T) {
 		switch n := rng.IntN(10); {
 		case n < 5 && len(numbers) < writes:
 			r, user := &Ticket{control: c}, fmt.Sprint(rng.IntN(4))
-			w := Write{Request: Request{Op: put}, Source: Source{Principal: user}, Identify: func() fair.Sender { return fair.Named(user) }}
+			w := Write{Op: put, Source: Source{Principal: user}, Identify: func() fair.Sender { return fair.Named(user) }}
 			w.Dispatch = func() {
 				if numbers[r] < last[user] {
 					t.Fatalf("write %d follows %d", numbers[r], last[user])
@@ -71,7 +71,7 @@ func TestNewConnectionsAreServedInOneRound(t *testing.T) {
 	served := map[string]bool{}
 	send := func(name string) {
 		r := c.Ticket()
-		w := Write{Request: Request{Op: put, Body: value}, Source: Source{Connection: name}, Identify: func() fair.Sender { return fair.Connection(name) }}
+		w := Write{Op: put, Body: value, Source: Source{Connection: name}, Identify: func() fair.Sender { return fair.Connection(name) }}
 		w.Dispatch = func() {
 			if served[name] && len(served) < 2*connections {
 				t.Errorf("a connection has its second turn when only %d have had their first", len(served))

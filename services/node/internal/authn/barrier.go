@@ -60,7 +60,7 @@ func (e *Enforcer) awaitMembers(ctx context.Context, epoch uint64) {
 				}
 			})
 			defer giveUp.Stop()
-			_, err := cluster.Call[appliedMessage](call, e.peers, m.Id, cluster.SubjectApplied, ask)
+			_, err := e.peers.Call[appliedMessage](call, m.Id, cluster.SubjectApplied, ask)
 			if err != nil && call.Err() != nil && ctx.Err() == nil {
 				e.view.Options.Log.Warn("authentication is enabled, but a member may still have anonymous connections", "member", cluster.DisplayName(m))
 			}
@@ -73,7 +73,7 @@ func (e *Enforcer) awaitMembers(ctx context.Context, epoch uint64) {
 // roles.
 func (e *Enforcer) Lagging(ctx context.Context) (names []string) {
 	index := e.raft.State().Index
-	replies := cluster.Broadcast[appliedMessage](ctx, e.peers, cluster.SubjectApplied, appliedMessage{Index: index})
+	replies := e.peers.Broadcast[appliedMessage](ctx, cluster.SubjectApplied, appliedMessage{Index: index})
 	ctx, cancel := context.WithTimeout(ctx, e.view.Options.Timing.PeerCall())
 	defer cancel()
 	if !wait.Until(ctx, e.current) {

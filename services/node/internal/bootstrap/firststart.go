@@ -80,7 +80,7 @@ func awaitEmpty(ctx context.Context, outsider *cluster.View, peers *cluster.Peer
 	hello := rules.Hello{Node: outsider.NodeID, Version: roster.Version}
 	logged := time.Now()
 	wait.Poll(ctx, askPeersEvery, func() bool {
-		awaited := notEmpty(peers, outsider.Others(), cluster.Broadcast[rules.Reply](ctx, peers, cluster.SubjectHello, hello))
+		awaited := notEmpty(peers, outsider.Others(), peers.Broadcast[rules.Reply](ctx, cluster.SubjectHello, hello))
 		var because []any
 		if o.Set != nil && len(awaited) > 0 {
 			if absent, err := o.Set.Absent(ctx); err != nil {

@@ -99,7 +99,7 @@ func (m Members) ask(ctx context.Context, c call, others []*command.Member) (rep
 		}
 		n++
 		go func() {
-			r, err := cluster.Call[reply](ctx, m.Peers, other.Id, SubjectPeer, c)
+			r, err := m.Peers.Call[reply](ctx, other.Id, SubjectPeer, c)
 			r.member, r.lost = other.Name, err != nil
 			replies <- r
 		}()

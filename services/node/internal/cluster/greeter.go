@@ -56,7 +56,7 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 // reaches that roster's members.
 func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply {
 	h.Version = roster.Version
-	replies := Broadcast[rules.Reply](ctx, p, SubjectHello, h)
+	replies := p.Broadcast[rules.Reply](ctx, SubjectHello, h)
 	// A node without a cluster UID may have routes to two clusters. It adopts the UID of the newest roster, and the bus then
 	// refuses the other cluster.
 	uid := cmp.Or(p.view.Roster().GetUid(), rules.Newest(nil, replies).GetUid())

@@ -33,7 +33,7 @@ type Peers struct {
 }
 
 // Call sends a request to one member and decodes its reply, both as JSON.
-func Call[Reply any](ctx context.Context, p *Peers, id uint64, subject string, request any) (reply Reply, err error) {
+func (p *Peers) Call[Reply any](ctx context.Context, id uint64, subject string, request any) (reply Reply, err error) {
 	m, err := p.Forward(ctx, id, subject, nil, encode(request))
 	if err == nil {
 		err = json.Unmarshal(m.Data, &reply)
@@ -42,7 +42,7 @@ func Call[Reply any](ctx context.Context, p *Peers, id uint64, subject string, r
 }
 
 // Broadcast calls all other members, and returns the replies that arrive within each one's CallTimeout.
-func Broadcast[Reply any](ctx context.Context, p *Peers, subject string, request any) map[uint64]Reply {
+func (p *Peers) Broadcast[Reply any](ctx context.Context, subject string, request any) map[uint64]Reply {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	replies := map[uint64]Reply{}
@@ -50,7 +50,7 @@ func Broadcast[Reply any](ctx context.Context, p *Peers, subject string, request
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, p.CallTimeout(other.Id))
 			defer cancel()
-			if reply, err := Call[Reply](ctx, p, other.Id, subject, request); err == nil {
+			if reply, err := p.Call[Reply](ctx, other.Id, subject, request); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				replies[other.Id] = reply

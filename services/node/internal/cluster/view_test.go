@@ -50,11 +50,11 @@ func TestForgottenMembers(t *testing.T) {
 		"founders": nil,
 		"members":  {Version: 1, Changes: 6, Voters: []uint64{1, 2, 3}, Members: []*command.Member{member(1), member(2), member(3)}},
 	} {
-		s := &View{Identity: badgerstore.Identity{NodeID: 1}}
+		s := &View{NodeID: 1}
 		s.known.Store(mine)
 		s.Forget(founders)
 		reply := func(term uint64, leads bool) rules.Reply {
-			return rules.Reply{Membership: rules.Membership{Incarnation: 1, State: rules.StateMember, Founders: founders, Roster: theirs}, Term: term, Leading: leads}
+			return rules.Reply{Incarnation: 1, State: rules.StateMember, Founders: founders, Roster: theirs, Term: term, Leading: leads}
 		}
 		self := rules.Self{ID: 1, Incarnation: 12, Damaged: true, Roster: s.Roster()}
 		d := rules.Decide(self, map[uint64]rules.Reply{2: reply(5, true), 3: reply(5, false)}, rules.Since{})

@@ -72,7 +72,7 @@ func (s *Space) hear(id uint64, r report) {
 func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMessage {
 	before, asked := s.others.all(), time.Now()
 	question := digestMessage{Index: index, Node: s.view.NodeID, Followers: s.followers.Reports(time.Now()), report: s.report()}
-	answers := cluster.Broadcast[digestMessage](ctx, s.peers, cluster.SubjectDigest, question)
+	answers := s.peers.Broadcast[digestMessage](ctx, cluster.SubjectDigest, question)
 	for _, m := range answers {
 		s.followers.Merge(m.Followers, asked)
 	}

@@ -44,6 +44,6 @@ func (j *Manager) peerReady(ctx context.Context, id uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()
-	ready, err := cluster.Call[bool](ctx, j.peers, id, cluster.SubjectReady, nil)
+	ready, err := j.peers.Call[bool](ctx, id, cluster.SubjectReady, nil)
 	return err == nil && ready
 }

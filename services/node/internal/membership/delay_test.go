@@ -18,7 +18,7 @@ func TestShutdownDelayGrowsWithTheElectionTimeout(t *testing.T) {
 	view := cluster.NewView(cluster.Options{Timing: scale})
 	view.SetRoster(&command.Roster{Members: []*command.Member{{Id: absent, Name: "c"}}, Voters: []uint64{view.NodeID, absent}})
 	// This set has no service account, so it makes no requests.
-	m := &Manager{Options: Options{Log: p.Log, Set: &statefulset.Set{}}, raft: p.raft, data: &cluster.Metadata{View: view}, peers: p.peers}
+	m := &Manager{Log: p.Log, Set: &statefulset.Set{}, raft: p.raft, data: &cluster.Metadata{View: view}, peers: p.peers}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		m.DelayShutdown(t.Context())

@@ -98,7 +98,7 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()
 	hello := rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Chain: new(st.Lineage().Chain), UID: j.raft.State().Roster.GetUid()}
-	switch r, err = cluster.Call[rules.Reply](ctx, j.peers, id, cluster.SubjectHello, hello); {
+	switch r, err = j.peers.Call[rules.Reply](ctx, id, cluster.SubjectHello, hello); {
 	case err != nil:
 		return r, err
 	case hello.OtherCluster(r): // the bus is about to close that route

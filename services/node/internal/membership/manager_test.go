@@ -94,7 +94,7 @@ func (p *pair) script(answer func(*nats.Msg)) {
 func (p *pair) replyWith(t *testing.T, reply rules.Reply) {
 	p.script(func(m *nats.Msg) { cluster.Respond(m, reply) })
 	waittest.Until(t, "an answer of b", func() bool {
-		return len(cluster.Broadcast[rules.Reply](t.Context(), p.peers, cluster.SubjectHello, rules.Hello{Version: roster.Version})) == 1
+		return len(p.peers.Broadcast[rules.Reply](t.Context(), cluster.SubjectHello, rules.Hello{Version: roster.Version})) == 1
 	})
 }
 
@@ -135,7 +135,7 @@ func TestHandshake(t *testing.T) {
 
 func TestUpgradeWaitsForEveryMemberThatStays(t *testing.T) {
 	p := startPair(t)
-	current := rules.Reply{Membership: rules.Membership{State: rules.StateMember}, Version: roster.Version, Self: &command.Member{Id: p.other}}
+	current := rules.Reply{State: rules.StateMember, Version: roster.Version, Self: &command.Member{Id: p.other}}
 	agrees := func() bool {
 		ready, _ := p.agreed(t.Context())
 		return len(ready.GetMembers()) == 2

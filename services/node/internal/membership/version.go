@@ -55,7 +55,7 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 func (j *Manager) agreed(ctx context.Context) (ready *command.Roster, missing []string) {
 	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Version}
 	found := &command.Roster{Version: roster.Version, Members: []*command.Member{j.self}, Voters: current.Voters}
-	for id, r := range cluster.Broadcast[rules.Reply](ctx, j.peers, cluster.SubjectHello, hello) {
+	for id, r := range j.peers.Broadcast[rules.Reply](ctx, cluster.SubjectHello, hello) {
 		if r.Version >= roster.Version && r.State == rules.StateMember && r.Self.GetId() == id {
 			found.Members = append(found.Members, r.Self)
 		}

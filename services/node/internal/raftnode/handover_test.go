@@ -63,7 +63,7 @@ func TestExpensiveReadContinuesIfAWorkerIsIdle(t *testing.T) {
 			var runs, listings, cheap atomic.Int32
 			hold := make(chan struct{})
 			for range expensiveReaders + 1 {
-				long := &listing{runs: &runs, scan: scan{left: time.Hour, serve: func() { listings.Add(1); <-hold }}}
+				long := &listing{runs: &runs, left: time.Hour, serve: func() { listings.Add(1); <-hold }}
 				r.serve([]replica.Read{{Tag: long}, {Tag: &scan{cheap: true, serve: func() { cheap.Add(1) }}}})
 				synctest.Wait()
 			}

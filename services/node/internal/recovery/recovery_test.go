@@ -25,7 +25,7 @@ func TestLostMajority(t *testing.T) {
 			r.Members = append(r.Members, &command.Member{Id: id, Name: fmt.Sprint("n", id), ClientAddress: fmt.Sprint("h:", id)})
 			r.Voters = append(r.Voters, id)
 			if state, answers := map[rune]string{'m': joining.StateMember, 'e': "", 'd': joining.StateDamaged}[kind]; answers {
-				replies[id] = joining.Reply{Membership: joining.Membership{State: state}}
+				replies[id] = joining.Reply{State: state}
 			}
 		}
 		if got := LostMajority(r, 1, replies); (got != "") != want || want && !strings.Contains(got, "--server h:2 ") {

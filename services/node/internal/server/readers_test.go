@@ -17,7 +17,6 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -40,7 +39,7 @@ func newTestReads() *testReads {
 
 // read is a read that looks at so many times what it asks to go on for.
 func (t *testReads) read(timeout time.Duration, steps int, serve func() error) *readRequest {
-	r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: timeout, server: t.server, to: toBus{}, ticket: admission.New().Ticket()}}
+	r := &readRequest{request: &request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now(), timeout: timeout, server: t.server, to: toBus{}, ticket: admission.New().Ticket()}}
 	r.serve = func(*request, *mvcc.Published) (wire.Answer, error) {
 		for range steps {
 			if err := r.Spend(0); err != nil {
@@ -136,7 +135,7 @@ func TestDamagedDataStopsTheNode(t *testing.T) {
 		stopped := false
 		s := newTestReads().server
 		s.Fail = func(error) { stopped = true }
-		r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: time.Hour, server: s, to: toBus{}, ticket: admission.New().Ticket()},
+		r := &readRequest{request: &request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now(), timeout: time.Hour, server: s, to: toBus{}, ticket: admission.New().Ticket()},
 			serve: func(*request, *mvcc.Published) (wire.Answer, error) { return wire.Answer{}, c.err }}
 		r.Run(nil)
 		if stopped != c.stops {

@@ -15,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
-	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -36,7 +35,7 @@ func TestSender(t *testing.T) {
 		{auth.Gateway, behind, toBus{}, "10.0.0.1:1"},
 		{"7", behind, inBatch, "7"},
 	} {
-		r := &request{Request: requestlog.Request{Msg: &nats.Msg{Header: c.header}, ReplyTo: "_INBOX.a.1"}, to: c.to}
+		r := &request{Msg: &nats.Msg{Header: c.header}, ReplyTo: "_INBOX.a.1", to: c.to}
 		if got := r.identify(c.principal).Name; got != c.want {
 			t.Errorf("%+v: the sender is %q", c, got)
 		}
@@ -46,7 +45,7 @@ func TestSender(t *testing.T) {
 func TestPrivilegedPrincipals(t *testing.T) {
 	state := auth.NewState()
 	state.Settings.Enabled, state.Users[auth.Root] = true, &command.AuthUser{Id: 1, Roles: []string{auth.Root}}
-	r := &request{Request: requestlog.Request{Msg: &nats.Msg{}}}
+	r := &request{Msg: &nats.Msg{}}
 	for principal, want := range map[string]bool{"1": true, auth.System: true, "99": false, auth.Anonymous: false} {
 		if got := r.privileged(principal, auth.NewView(state)); got != want {
 			t.Errorf("%q: privileged is %t", principal, got)
@@ -71,8 +70,8 @@ func TestOnlyRefusalsByQuotasAreDelayed(t *testing.T) {
 			admitted := func() *request {
 				m := &nats.Msg{Subject: api.SubjectPut + "a", Reply: "_INBOX.a"}
 				r := &request{
-					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.In(t).Get(wire.Find(m.Subject).Parse(m, ""))},
-					server:  s, to: replies, timeout: time.Hour, ticket: control.Ticket(),
+					Msg: m, Began: began, Parsed: must.In(t).Get(wire.Find(m.Subject).Parse(m, "")),
+					server: s, to: replies, timeout: time.Hour, ticket: control.Ticket(),
 				}
 				r.op, r.principal = r.Parsed.Operation, "7"
 				must.OK(t, admit(r))

@@ -12,7 +12,6 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -26,12 +25,12 @@ func (s *Server) newRequest(op *wire.Operation, m *nats.Msg) *request {
 	s.taken.Add(1)
 	timeout := s.timeoutFor(m.Header)
 	return &request{
-		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: op.Name, Began: time.Now()},
-		op:      op,
-		stamp:   requestStamp{Stamp: s.Stamper.Stamp()},
-		ticket:  s.admission.Ticket(),
-		to:      toBus{},
-		server:  s, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
+		Msg: m, ReplyTo: m.Reply, Endpoint: op.Name, Began: time.Now(),
+		op:     op,
+		stamp:  requestStamp{Stamp: s.Stamper.Stamp()},
+		ticket: s.admission.Ticket(),
+		to:     toBus{},
+		server: s, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
 }
 

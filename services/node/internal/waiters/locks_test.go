@@ -27,7 +27,7 @@ func TestLockWaitersRetryAfterMissedEvents(t *testing.T) {
 		{"the same revision again", func() { l.Applied(nil, 5) }, false},
 	} {
 		l.waits = lock.NewWaits()
-		l.waits.Add(&lock.Wait{Waiter: lock.Waiter{Name: []byte("q"), Lease: 8, Fence: 2}, Until: 1}, 0)
+		l.waits.Add(&lock.Wait{Name: []byte("q"), Lease: 8, Fence: 2, Until: 1}, 0)
 		l.count.Store(1)
 		c.apply()
 		for _, fn := range l.queue.Take(ended) {

@@ -44,7 +44,7 @@ type waiter struct {
 func (l *Locks) Serve(r Request, parsed *wire.Request, deadline, until int64) {
 	w := &waiter{Request: r, parsed: parsed, locks: l, term: l.raft.Role().Term, deadline: deadline, until: until}
 	if ask, observes := parsed.Ask.(*kvpb.LeaderRequest); observes {
-		w.wait = &lock.Wait{Waiter: lock.Waiter{Name: ask.Name, Fence: ask.After}, Term: w.term, Until: until, Tag: w}
+		w.wait = &lock.Wait{Name: ask.Name, Fence: ask.After, Term: w.term, Until: until, Tag: w}
 		l.begin(w)
 		return
 	}

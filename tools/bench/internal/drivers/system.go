@@ -147,9 +147,9 @@ func New(name, bin string) (System, error) {
 	case "stock":
 		return &stock{Kvorum{Bin: bin, FanOuts: 2, inside: true, Flags: []string{"--nats-kv"}}}, nil
 	case "gateway":
-		return &gateway{Kvorum: Kvorum{Bin: bin}}, nil
+		return &gateway{Bin: bin}, nil
 	case "gateway-inside":
-		return &gateway{Kvorum: Kvorum{Bin: bin, inside: true}}, nil
+		return &gateway{Bin: bin, inside: true}, nil
 	case "nats-kv":
 		return &NATSKV{Kvorum{Bin: bin, Flags: []string{"--nats-kv"}}}, nil
 	case "etcd":

@@ -91,7 +91,7 @@ func TestMissedGoalsAreBold(t *testing.T) {
 		{false, 3, 0, "3.0", ""},
 		{false, 4, 8, "**4.0**", "0.5"},
 	} {
-		cells := result{row: row{linear: c.linear}, ours: [2]cost{{cpuSeconds: 1}, {cpuSeconds: c.large}}, peer: cost{cpuSeconds: c.peer}}.cells()
+		cells := result{linear: c.linear, ours: [2]cost{{cpuSeconds: 1}, {cpuSeconds: c.large}}, peer: cost{cpuSeconds: c.peer}}.cells()
 		must.Equal(t, cells[2], c.growth)
 		must.Equal(t, cells[5], c.vsPeer)
 	}

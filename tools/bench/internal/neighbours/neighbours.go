@@ -143,7 +143,7 @@ func (o neighbourOptions) measure(ctx context.Context, m misbehaviour, name stri
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	var s tenanted = &sharedKvorum{drivers.NATSKV{Kvorum: drivers.Kvorum{Bin: o.bin, FanOuts: 2, Flags: []string{"--nats-kv"}}}}
+	var s tenanted = &sharedKvorum{drivers.NATSKV{Bin: o.bin, FanOuts: 2, Flags: []string{"--nats-kv"}}}
 	if name == "etcd" {
 		s = &sharedEtcd{drivers.Etcd{Bin: o.bin}}
 	}

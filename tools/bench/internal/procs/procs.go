@@ -23,7 +23,7 @@ type Proc struct {
 type Group struct{ Procs []*Proc }
 
 func (g *Group) Add(dir, name string, argv ...string) *Proc {
-	p := &Proc{Name: name, Process: process.Process{Path: argv[0], Args: argv[1:], LogFile: filepath.Join(dir, name+".log")}}
+	p := &Proc{Name: name, Path: argv[0], Args: argv[1:], LogFile: filepath.Join(dir, name+".log")}
 	g.Procs = append(g.Procs, p)
 	return p
 }

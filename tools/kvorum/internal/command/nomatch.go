@@ -18,7 +18,7 @@ type Selection struct {
 
 // SelectionOf returns the Selection for a command in which a KEY that ends with a slash is a prefix, as in SpanOf.
 func SelectionOf(key string, prefix bool) Selection {
-	return Selection{Selection: suggest.Selection{Key: key, Prefix: prefix || strings.HasSuffix(key, "/")}}
+	return Selection{Key: key, Prefix: prefix || strings.HasSuffix(key, "/")}
 }
 
 // FlagSelection returns the Selection for a command in which only --prefix makes KEY a prefix.

@@ -24,7 +24,7 @@ func setOf(base, app map[string][]byte) keyset.Set {
 
 func TestBuild(t *testing.T) {
 	var logged string
-	e := &Environment{Rules: Rules{Allowed: []string{"HOME"}}, Prefixes: []string{"/base/", "/app/"}, Logf: func(format string, args ...any) { logged = fmt.Sprintf(format, args...) }}
+	e := &Environment{Allowed: []string{"HOME"}, Prefixes: []string{"/base/", "/app/"}, Logf: func(format string, args ...any) { logged = fmt.Sprintf(format, args...) }}
 	base := map[string][]byte{"db-host": []byte("base"), "port": []byte("1")}
 	env, err := e.Of(setOf(base, map[string][]byte{"db/host": []byte("$(x) y"), "log-level": nil, "path": []byte("/x"), "ld/preload": []byte("x.so"), "home": []byte("/h")}))
 	if err != nil || !slices.Equal(env, []string{"DB_HOST=$(x) y", "HOME=/h", "LOG_LEVEL=", "PORT=1"}) || !strings.Contains(logged, " LD_PRELOAD, PATH:") {

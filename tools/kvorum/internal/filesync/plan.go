@@ -39,7 +39,7 @@ func sumOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 // plan compares files with the directory, and returns the commit that makes them match. It fails for obstacles that would stop
 // that commit halfway, such as a file in the way or a directory that is not writable.
 func (d *dir) plan(files []file) (*plan, error) {
-	p := &plan{commit: commit{Sequence: d.journal.sequence + 1}, deleted: map[string]bool{}, mkdir: map[name]bool{}, writable: map[string]bool{}}
+	p := &plan{Sequence: d.journal.sequence + 1, deleted: map[string]bool{}, mkdir: map[name]bool{}, writable: map[string]bool{}}
 	for _, f := range files {
 		if f.delete {
 			if err := d.planDelete(p, f.name); err != nil {

@@ -34,7 +34,7 @@ func (baseless) BaseDue(every time.Duration) bool { return every <= 48*time.Hour
 // The process is new, and has counted no failures: its predecessors have exited during the base.
 func TestBackupWithAnOverdueBaseIsNotReported(t *testing.T) {
 	dir := baseless{behind{saved: &kvpb.BackupPage{Revision: 9}}}
-	r := &recorder{Options: Options{BaseEvery: 24 * time.Hour}, dest: dir, health: &health{}, unreported: confirmation{revision: 9, at: time.Now()}}
+	r := &recorder{BaseEvery: 24 * time.Hour, dest: dir, health: &health{}, unreported: confirmation{revision: 9, at: time.Now()}}
 	r.reportIfSaved(t.Context())
 	if !r.reportedAt.IsZero() {
 		t.Error("the cluster was told that the backup is good")

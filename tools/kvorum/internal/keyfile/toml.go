@@ -22,10 +22,9 @@ func (p *parser) parseTOML() error {
 		return p.tooLarge(0, syntax.MaxTOMLItems, "keys, tables and arrays in a TOML file")
 	}
 	var top map[string]any
-	var decoding *toml.DecodeError
 	if err := toml.Unmarshal(p.text, &top); err != nil {
 		line := 0
-		if errors.As(err, &decoding) {
+		if decoding, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ = decoding.Position()
 		}
 		return p.errorf(line, "invalid TOML: %s", strings.TrimPrefix(err.Error(), "toml: "))

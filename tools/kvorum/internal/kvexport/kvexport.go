@@ -89,7 +89,7 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string, skipT
 	if err := c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: bucket}, &info); err != nil {
 		return Result{}, err
 	}
-	e := &export{c: c, js: t.js, timeout: t.timeout, config: jsapi.InfoOf(info.Bucket).Config, Result: Result{Bucket: bucket, Revision: info.Revision}}
+	e := &export{c: c, js: t.js, timeout: t.timeout, config: jsapi.InfoOf(info.Bucket).Config, Bucket: bucket, Revision: info.Revision}
 	e.countSettings(info.Bucket)
 	if err := e.findLifetimes(ctx, skipTTL); err != nil {
 		return Result{}, err

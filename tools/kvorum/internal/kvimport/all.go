@@ -97,7 +97,7 @@ func (a Account) outage(ctx context.Context, failure error) error {
 func outcomeOf(all *[]*Outcome, bucket string) *Outcome {
 	i := slices.IndexFunc(*all, func(o *Outcome) bool { return o.Bucket == bucket })
 	if i < 0 {
-		i, *all = len(*all), append(*all, &Outcome{Result: Result{Bucket: bucket}})
+		i, *all = len(*all), append(*all, &Outcome{Bucket: bucket})
 	}
 	return (*all)[i]
 }

@@ -56,7 +56,7 @@ func (p *Report) problems(width, height int) (lines []term.Line) {
 
 // wrapped breaks text at spaces.
 func wrapped(text string, width int) (lines []string) {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		last := len(lines) - 1
 		if last >= 0 && (width == 0 || term.TextWidth(lines[last])+1+term.TextWidth(word) <= width) {
 			lines[last] += " " + word

@@ -40,7 +40,7 @@ func TestRender(t *testing.T) {
 		p.Time = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 		rate, all := 1234.5, 617.25
 		p.Members[0].Requests = &all
-		for _, name := range strings.Fields("put get txn range status lease-keepalive lease-grant lock") {
+		for name := range strings.FieldsSeq("put get txn range status lease-keepalive lease-grant lock") {
 			rate /= 3
 			p.Operations = append(p.Operations, operation{Name: name, Requests: rate, Errors: rate / 100, Mean: .00123})
 		}

@@ -38,7 +38,7 @@ func NewBatch(r stored.Reader, cache *Hot, commands int) Batch {
 	r.Sums = new(stored.SegmentSums)
 	return Batch{
 		Src:         Source{Reader: r, Overlay: newOverlay(), hot: cache},
-		Output:      Output{Muts: make([]store.Mutation, 0, commands+4)},
+		Muts:        make([]store.Mutation, 0, commands+4),
 		Rows:        Rows{View: r.View},
 		Versions:    NewSlab[Version](commands),
 		Records:     NewSlab[stored.Record](commands),

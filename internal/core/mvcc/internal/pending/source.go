@@ -14,7 +14,7 @@ type Source struct {
 }
 
 // SourceOf returns a source that reads a view and nothing else.
-func SourceOf(view store.View) *Source { return &Source{Reader: stored.Reader{View: view}} }
+func SourceOf(view store.View) *Source { return &Source{View: view} }
 
 // Get reads the record of a key, without the chunks of its value.
 func (s *Source) Get(key []byte) (rec stored.Record, found bool, err error) {

@@ -21,7 +21,7 @@ func someRows() []encodable {
 		&head{first: 1, next: 2, deleted: true, gone: Moment{3, 4}, created: Moment{5, 6}, due: 7, firstUncopied: 8},
 		&Version{Mod: 1, Sub: 2, Create: 3, Version: 4, Lease: -5, TTL: 6, Size: 1, Value: []byte("v"), Time: 7, Author: "a", Note: "n", Replaced: 8, Expired: true},
 		// From cluster version 7 on:
-		&Rule{Prefix: "/p", Counts: Counts{Expiries: Expiries{1, 2, 3}}, cursor: []byte("c")},
+		&Rule{Prefix: "/p", Expiries: Expiries{1, 2, 3}, cursor: []byte("c")},
 		&head{deleted: true, expired: true},
 		&Version{Owned: true, inExpiries: true, Size: 1, Value: []byte("v")},
 	}

@@ -65,7 +65,7 @@ func (l *Listing) From(before api.Position) []Ref {
 // For example, with a limit of 2, key a has the revisions 9 and 8, b has 7 and 2, and c has 5 and 4. The first round selects 9
 // and 7. The second offers 8 and 2, and never reads 4. The result is 9 and 8.
 func (r *Reader) List(records *Reader, q ListQuery) (*Listing, error) {
-	s := &selection{q: q, Listing: Listing{Before: q.Before}, floor: api.End(q.After)}
+	s := &selection{q: q, Before: q.Before, floor: api.End(q.After)}
 	err := records.Records(q.Key, q.End, func(rec *Version) (bool, error) {
 		s.Rewritten = s.Rewritten || rec.Version > 1
 		s.read++

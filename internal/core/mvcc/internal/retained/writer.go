@@ -80,7 +80,7 @@ type Writer struct {
 // NewWriter returns a Writer for a view with its rules. live must include the batch's writes.
 func NewWriter(view store.View, rules *Rules, live Live, limits Limits, digest Digest) *Writer {
 	return &Writer{
-		Reader: Reader{Rules: rules.clone(), rows: rows{view: view, written: newWritten()}, live: live},
+		Rules: rules.clone(), rows: rows{view: view, written: newWritten()}, live: live,
 		limits: limits, digest: digest, owned: map[uint64]*Rule{},
 	}
 }

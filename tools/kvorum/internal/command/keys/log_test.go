@@ -23,7 +23,7 @@ func TestChangesShowWholeKeysOnATerminal(t *testing.T) {
 				for _, deleted := range []bool{false, true} {
 					var out strings.Builder
 					kv := client.KeyValue{Key: strings.Repeat("k", n) + "1", Value: []byte(strings.Repeat("v", 100))}
-					must.OK(t, show(&command.Session{Streams: command.Streams{Out: &out}, Width: 80}, client.Event{KV: kv, Delete: deleted}))
+					must.OK(t, show(&command.Session{Out: &out, Width: 80}, client.Event{KV: kv, Delete: deleted}))
 					if !strings.Contains(out.String(), kv.Key) || strings.Contains(out.String(), string(kv.Value)) {
 						t.Fatalf("a key of %d bytes:\n%s", len(kv.Key), &out)
 					}

@@ -23,7 +23,7 @@ func TestLogSinceReadsNoOlderChanges(t *testing.T) {
 	for _, from := range []client.Moment{{Revision: change.ModRevision}, {Time: change.Time}} {
 		q := logQuery{span: client.Prefix("/p/"), from: from}
 		q.after = must.In(t).Get(q.lastOlderRevision(ctx, c))
-		last, printed, err := q.print(ctx, &command.Session{Streams: command.Streams{Out: new(strings.Builder)}, Client: c, Output: "json"})
+		last, printed, err := q.print(ctx, &command.Session{Out: new(strings.Builder), Client: c, Output: "json"})
 		must.OK(t, err)
 		must.Equal(t, printed, 1)
 		must.Equal(t, len(last.Events), 1)
