@@ -29,8 +29,10 @@ func In(t testing.TB) Test { return Test{t} }
 // Get returns v, and ends the test if err is not nil. On another goroutine than the test's, it fails the test and ends only that
 // goroutine, so defer whatever the test waits for.
 func (test Test) Get[T any](v T, err error) T {
-	test.t.Helper()
-	OK(test.t, err)
+	if err != nil { // Helper walks the stack, which would distort benchmarks
+		test.t.Helper()
+		test.t.Fatal(err)
+	}
 	return v
 }
 

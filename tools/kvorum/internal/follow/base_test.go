@@ -36,7 +36,7 @@ func TestLostBaseIsReplacedBeforeAnyReport(t *testing.T) {
 
 func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &recorder{BaseEvery: 24 * time.Hour, feed: &fakeCluster{}, dest: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
+		r := &recorder{BaseEvery: 24 * time.Hour, feed: &fakeCluster{t: t}, dest: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
 		r.save = func(context.Context, Base) (backup.Summary, error) { return backup.Summary{}, objstore.ErrRemote }
 		due := func() bool {
 			r.unreached, r.reportedAt, r.metadataAt = confirmation{revision: 9, at: time.Now()}, time.Now(), time.Now()
