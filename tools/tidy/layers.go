@@ -47,7 +47,7 @@ var libraryImports = map[string][]string{
 	"internal/certs":       {"internal/input", "internal/system"},
 	"internal/backups":     {"internal/core", "internal/input", "internal/protocol", "internal/system"},
 	"internal/feed":        {"libs/client", "internal/protocol"},
-	"internal/svc":         {"libs/client", "internal/certs", "internal/input", "internal/system"},
+	"internal/svc":         {"libs/client", "internal/certs", "internal/input", "internal/protocol", "internal/system"},
 	"internal/admin":       {"libs/client", "internal/input", "internal/protocol", "internal/svc"},
 }
 

@@ -14,10 +14,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/unicode15"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -70,10 +70,11 @@ func Digest(texts ...string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// printable returns the beginning of a text, without anything that a terminal would interpret.
+// printable returns the beginning of a text, without anything that a terminal would interpret. Programs of different releases
+// compare and check its results.
 func printable(text string, bytesMax int) string {
 	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
+		if !unicode15.IsPrint(r) {
 			return ' '
 		}
 		return r

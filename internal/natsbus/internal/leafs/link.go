@@ -12,9 +12,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/kvorum/kvorum/internal/core/unicode15"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
+	"github.com/kvorum/kvorum/internal/protocol/unicode15"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/shared/wait"

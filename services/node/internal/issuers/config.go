@@ -16,8 +16,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kvorum/kvorum/internal/core/unicode15"
 	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/protocol/unicode15"
 )
 
 // issuersMax bounds the entries of --issuers-file.

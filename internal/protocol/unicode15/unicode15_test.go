@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
@@ -19,6 +20,15 @@ func TestEveryCharacterIsQuotedAsByGo126(t *testing.T) {
 	if got := fmt.Sprintf("%x", sum.Sum(nil)); got != want {
 		t.Errorf("the sum is %s, want %s. Go or x/text classifies a character differently, so nodes that are built with it "+
 			"would diverge from the others. Make Escape compensate for that, and do not change the sum", got, want)
+	}
+}
+
+// %q leaves exactly the printable characters as they are, apart from the quote and the backslash.
+func TestIsPrintAgreesWithEscape(t *testing.T) {
+	for r := range rune(unicode.MaxRune + 1) {
+		if want := Escape(fmt.Sprintf("%q", string(r))) == `"`+string(r)+`"`; utf8.ValidRune(r) && r != '"' && r != '\\' && IsPrint(r) != want {
+			t.Fatalf("IsPrint(%U) is %v", r, !want)
+		}
 	}
 }
 

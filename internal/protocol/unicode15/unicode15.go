@@ -1,4 +1,4 @@
-// Package unicode15 makes quoted text independent of the release of Go.
+// Package unicode15 makes quoted and printable text independent of the release of Go.
 //
 // The verb %q escapes the characters that the toolchain's version of Unicode lacks, so each release of Go that adds characters
 // changes its output. Text that nodes measure, hash or compare is quoted as by Go 1.26, which has Unicode 15.0.
@@ -14,6 +14,9 @@ import (
 )
 
 var assigned = rangetable.Assigned("15.0.0")
+
+// IsPrint is unicode.IsPrint as in Go 1.26.
+func IsPrint(r rune) bool { return unicode.IsPrint(r) && unicode.Is(assigned, r) }
 
 // Escape replaces each character that Unicode 15.0 lacks with the escape sequence that %q of Go 1.26 prints for it.
 //
