@@ -95,5 +95,8 @@ func readCreds(path string) (jwt string, key nkeys.KeyPair, err error) {
 	if key, err = nkeys.ParseDecoratedUserNKey(text); err != nil {
 		return "", nil, fmt.Errorf("%s is not a NATS credentials file: it has no user seed", path)
 	}
+	if key.Algorithm().IsPostQuantum() { // nats.go cannot log in with such a key
+		return "", nil, fmt.Errorf("%s has a post-quantum nkey, but only Ed25519 is supported", path)
+	}
 	return jwt, key, nil
 }

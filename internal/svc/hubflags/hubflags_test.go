@@ -52,6 +52,7 @@ func TestCheck(t *testing.T) {
 	text, _, user := newCreds()
 	seed := string(must.In(t).Get(user.Seed()))
 	withoutSeed, _, _ := strings.Cut(text, "****")
+	postQuantum := must.In(t).Get(must.In(t).Get(nkeys.CreatePairWithAlg(nkeys.PrefixByteUser, nkeys.AlgMLDSA44)).Seed())
 	for o, want := range map[Options]string{
 		{}: "",
 		{SubjectPrefix: "eu.team-1.", InboxPrefix: "_INBOX_app.1"}: "",
@@ -67,6 +68,8 @@ func TestCheck(t *testing.T) {
 		{Creds: dir}:                             "is a directory",
 		{Creds: must.WriteFile(t, filepath.Join(dir, "seed"), seed)}:       "no user JWT",
 		{Creds: must.WriteFile(t, filepath.Join(dir, "jwt"), withoutSeed)}: "no user seed",
+
+		{Creds: must.WriteFile(t, filepath.Join(dir, "pq"), strings.Replace(text, seed, string(postQuantum), 1))}: "only Ed25519",
 	} {
 		err := o.Check()
 		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), seed)) {

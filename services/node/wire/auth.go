@@ -56,7 +56,7 @@ func checkNewLogin(l *kvpb.Login) error {
 		}
 	}
 	for i, k := range l.Nkeys {
-		// Newer versions of package nkeys accept post-quantum keys, but no node could verify a login with such a key.
+		// Package nkeys accepts post-quantum keys, but no node could verify a login with such a key.
 		if strings.HasPrefix(k, "UPQ") {
 			return api.Errorf(api.KindBadRequest, "nkeys[%d] is a post-quantum nkey, but only Ed25519 is supported: create one with `kvorum user key`", i)
 		}

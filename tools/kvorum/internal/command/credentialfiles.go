@@ -76,6 +76,9 @@ func readNkey(path string) (*userNkey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
 	}
+	if pair.Algorithm().IsPostQuantum() {
+		return nil, fmt.Errorf("%s has a post-quantum nkey, but only Ed25519 is supported: create one with `kvorum user key`", path)
+	}
 	public, err := pair.PublicKey()
 	return &userNkey{public, pair}, err
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -15,6 +16,14 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 )
+
+func TestPostQuantumNkeyFileIsRefused(t *testing.T) {
+	key := must.In(t).Get(nkeys.CreatePairWithAlg(nkeys.PrefixByteUser, nkeys.AlgMLDSA44))
+	_, err := NkeyLogin(must.TempFile(t, "key", must.In(t).Get(key.Seed())))
+	if err == nil || !strings.Contains(err.Error(), "only Ed25519") {
+		t.Errorf("%v, want a refusal that names the supported algorithm", err)
+	}
+}
 
 func TestNkeyFileIsReadAgain(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")

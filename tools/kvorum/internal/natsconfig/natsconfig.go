@@ -61,8 +61,8 @@ func (c *Config) check() error {
 		return errors.New("--subject-prefix applies to imports: name the importing account with --account")
 	case c.Domain != "" && (!accountName.MatchString(c.Domain) || slices.Contains([]string{"API", "FC", "ACK"}, c.Domain)):
 		return fmt.Errorf("--nats-kv-domain %q: want the nodes' JetStream domain, such as kvorum", c.Domain)
-	case c.LinkKey != "" && !nkeys.IsValidPublicAccountKey(c.LinkKey):
-		return errors.New("--link-account-key: want the public key of an account, which starts with A")
+	case c.LinkKey != "" && !nkeys.IsValidAccountID(c.LinkKey):
+		return errors.New("--link-account-key: want the public key of an account, which starts with A, or the ID of a post-quantum key")
 	case c.MaxPayload < minPayloadBytes || c.MaxPayload > api.MaxPayloadBytes:
 		return fmt.Errorf("--max-payload-bytes %d: want 64KiB to 8MiB", c.MaxPayload)
 	case (c.Cert == "") != (c.Key == ""):

@@ -14,6 +14,15 @@ func valid() Config {
 	return Config{Leafs: []string{"n1:7422"}, LinkAccount: "KVORUM", Accounts: []string{"APP"}, MaxPayload: 1 << 20}
 }
 
+// A hub refuses to start with the whole key.
+func TestPostQuantumAccountIsNamedByItsID(t *testing.T) {
+	key, c := must.In(t).Get(nkeys.CreatePairWithAlg(nkeys.PrefixByteAccount, nkeys.AlgMLDSA44)), valid()
+	c.LinkKey = must.In(t).Get(key.ID())
+	must.OK(t, c.check())
+	c.LinkKey = must.In(t).Get(key.PublicKey())
+	must.Equal(t, c.check() != nil, true)
+}
+
 func TestInvalidConfig(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"letters, digits":     func(c *Config) { c.Accounts = []string{"a'; rm"} },
