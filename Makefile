@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race bench
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down modules lint lint-macos tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -56,7 +56,7 @@ TESTS = FUZZTIME=$(FUZZTIME) sh tests/run.sh
 test: ## unit tests, a short simulation and one real cluster; needs only Go. WITH adds tiers or phases to the run
 	@$(TESTS) unit $(WITH)
 
-test-lint: ## format, vet, linter and the repository's rules
+test-lint: ## format, linter and the repository's rules
 	@$(TESTS) lint
 
 test-integration: ## clusters of real processes, etcd conformance, upgrades and simulation
@@ -133,7 +133,7 @@ tidy: stale ## the repository's own rules, and generated code up to date
 	go run ./tools/tidy
 
 # The Go module proxy has the linter's source. With the module cache as the first proxy, only the first run needs the network.
-LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
+LINTER = GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" go run $(LINT_EXEC) github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 # The tests compile at a low priority, at which a download's handshake can time out.
 modules: ## download the Go modules that the tests and the linter need
@@ -141,10 +141,14 @@ modules: ## download the Go modules that the tests and the linter need
 	for module in tools/*/go.mod tests/*/go.mod; do GOWORK=off go -C "$$(dirname $$module)" mod download || exit 1; done
 	out=$$(GOFLAGS=-n $(LINTER) 2>&1) || { echo "$$out"; exit 1; }
 
-lint: ## golangci-lint on every file but the first release's, which .golangci.yml lists
+lint: ## golangci-lint; the first release's files, which .golangci.yml lists, get only go vet's checks
 	@status=0; for module in go.mod tools/*/go.mod tests/*/go.mod; do \
 		(cd "$$(dirname $$module)" && GOWORK=off $(LINTER) run) || status=1; done; \
 	$(LINTER) run --build-tags failpoints ./libs/shared/failpoint ./tests/client || status=1; exit $$status
+
+lint-macos: LINT_EXEC = -exec 'env GOOS=darwin GOARCH=arm64'
+lint-macos: ## the same for the product's module as macOS compiles it; a release check
+	$(LINTER) run
 
 # The versions are part of the generated files. Debian 12 has this protoc
 # (protobuf-compiler); the plugin comes with

@@ -70,7 +70,7 @@ func unfinished(dirs []string, events []event) (list []string) {
 
 // goTest returns the results even if go test fails.
 func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
-	// The timeout ends a test that hangs, and leaves room for a busy machine that must build the releases. The lint tier runs vet.
+	// The timeout ends a test that hangs, and leaves room for a busy machine that must build the releases. The linter runs vet.
 	args := []string{"-C", cmp.Or(s.module, "."), "-json", "-vet=off", "-timeout=45m", "-tags=" + s.tag, "-run=" + s.run, "-skip=" + s.skip}
 	actionGraph := filepath.Join(j.evidence, "actions.json")
 	args = append(args, "-toolexec=env "+largeHeap, "-debug-actiongraph="+actionGraph)

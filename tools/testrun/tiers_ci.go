@@ -13,6 +13,18 @@ const (
 	torture         = `go run ./tools/torture --seed "$KVORUM_TEST_SEED" --dir "$TESTRUN_EVIDENCE/run" `
 )
 
+// longTests repeat what other tests check, at a scale that takes much CPU time. CI runs those of the unit tests only with -short,
+// and leaves the others out. The phase "long-tests" has them all.
+var longTests = map[string][]string{
+	"internal/badgerstore": {"TestMetamorphicFaults"},
+	"internal/testkit/sim": {"TestBucket", "TestJourneys", "TestSeeds"},
+	"tests/cluster":        {"TestManyLeasesEndTogether"},
+	"tests/etcd":           {"TestFlood"},
+	"tests/module":         {"TestFromAnotherModule"},
+}
+
+func (t test) long() bool { return slices.Contains(longTests[t.dir], t.name) }
+
 // Many unit tests wait more than they compute, so more of them run at once than there are cores.
 func unitPhases(g groups) []phase {
 	return []phase{
@@ -25,12 +37,7 @@ var lintPhases = []phase{
 	{name: "format", about: "gofmt", steps: script(`
 		unformatted=$(gofmt -l internal libs services tools tests)
 		[ -z "$unformatted" ] || { echo "run gofmt -w on: $unformatted"; exit 1; }`)},
-	{name: "vet", about: "each module without the workspace", steps: script(`
-		for module in go.mod tools/*/go.mod tests/*/go.mod; do
-			GOWORK=off go -C "$(dirname $module)" vet ./... || status=1
-		done
-		exit ${status:-0}`)},
-	{name: "golangci-lint", about: "make lint", steps: script("make lint")},
+	{name: "golangci-lint", about: "make lint, which includes go vet", steps: script("make lint")},
 	{name: "tidy", about: "the repository's rules", steps: script("go run ./tools/tidy")},
 	{name: "generated", about: "generated code is up to date", steps: script("make stale"),
 		requires: requirement{"have protoc protoc-gen-go", "protoc 3.21.12 and protoc-gen-go v1.36.12"}},
@@ -78,11 +85,11 @@ func integrationPhases(g groups) (phases []phase) {
 		case slices.ContainsFunc(g.tests.in(dir), func(t test) bool { return t.parallel }):
 			p.slots = 2
 		}
-		old := g.tests.in(dir).where(func(t test) bool { return t.oldRelease })
-		p.steps = []step{{dirs: []string{dir}, skip: old.pattern(), env: previousRelease, flags: fmt.Sprint("-parallel ", max(p.slots, 2))}}
+		left := g.tests.in(dir).where(func(t test) bool { return t.oldRelease || t.long() })
+		p.steps = []step{{dirs: []string{dir}, skip: left.pattern(), env: previousRelease, flags: fmt.Sprint("-parallel ", max(p.slots, 2))}}
 		phases = append(phases, p)
 	}
-	shortened := g.tests.in(slices.Concat(g.unit, g.smoke)...).where(func(t test) bool { return t.shortened })
+	shortened := g.tests.in(slices.Concat(g.unit, g.smoke)...).where(func(t test) bool { return t.shortened && !t.long() })
 	return append(phases, []phase{
 		{name: "unit-long", about: "the unit tests that -short shortens, at full length", slots: 2, needs: programs,
 			steps: []step{{dirs: shortened.dirs(), run: shortened.pattern(), flags: "-p 2"}}},

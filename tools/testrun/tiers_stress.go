@@ -56,6 +56,7 @@ func stressPhases(g groups) []phase {
 	const planted = `sh tests/planted.sh "$KVORUM_TEST_SEED" `
 	upgrades := g.tests.in(g.suites...).where(func(t test) bool { return t.releases || t.oldRelease })
 	seeded := g.tests.in(g.unit...).where(func(t test) bool { return t.seeds })
+	long := g.tests.where(test.long)
 	mutants := g.tagged("mutants")
 	return []phase{
 		{name: "torture", about: "faults of nodes, disks, fan-outs and gateways", slots: 5, needs: programs, requires: linux, takes: 3 * time.Minute,
@@ -74,6 +75,8 @@ func stressPhases(g groups) []phase {
 		{name: "soak", about: "scaled-down lifetimes and sizes", slots: 6, requires: linux, takes: 4 * time.Minute, steps: script(torture + "--soak --time 2m")},
 		{name: "releases", about: "upgrades from every release", slots: 2, needs: programs,
 			steps: []step{{dirs: upgrades.dirs(), run: upgrades.pattern(), env: "KVORUM_TEST_RELEASES=", flags: "-p 2"}}},
+		{name: "long-tests", about: "the tests that take too long for CI", slots: 4, needs: programs,
+			steps: []step{{dirs: long.dirs(), run: long.pattern(), flags: "-p 2"}}},
 		{name: "users", about: "a part of tests/cluster with authentication", slots: 4, needs: programs,
 			steps: []step{{dirs: []string{"tests/cluster"}, run: withUsers, env: "KVORUM_TEST_USERS=1", flags: "-parallel 4"}}},
 		{name: "gateway-inside", about: "etcd conformance of a gateway in a node", slots: 2, needs: programs,

@@ -92,6 +92,13 @@ func TestOldReleasesAreLeftToStress(t *testing.T) {
 	}
 }
 
+func TestLongTestsExist(t *testing.T) {
+	tests, _ := repositoryPhases(t)
+	for dir, names := range longTests {
+		must.DeepEqual(t, tests.in(dir).where(test.long).distinct(func(t test) string { return t.name }), names)
+	}
+}
+
 func TestToolPhasesFollowTheirInputs(t *testing.T) {
 	t.Chdir(t.TempDir()) // outside a clone, no file differs from the base
 	for base, want := range map[string]string{"": "integration", "HEAD": "stress"} {

@@ -12,8 +12,8 @@ import (
 
 // An entry whose file has moved or gone would exempt a new file of that name from the linter.
 func TestFilesExemptFromLintExist(t *testing.T) {
-	_, list, _ := strings.Cut(string(must.ReadFile(t, "../../.golangci.yml")), "\n    paths:\n")
-	entry := regexp.MustCompile(`^      - \^([\w/-]+)/\(([\w|]+)\)\\\.go\$$`)
+	_, list, _ := strings.Cut(string(must.ReadFile(t, "../../.golangci.yml")), "Add no other.\n")
+	entry := regexp.MustCompile(`^      - {linters: \*all-but-vet, path: '\^([\w/-]+)/\(([\w|]+)\)\\\.go\$'}$`)
 	for line := range strings.SplitSeq(strings.TrimSuffix(list, "\n"), "\n") {
 		match := entry.FindStringSubmatch(line)
 		if match == nil {
