@@ -146,9 +146,10 @@ lint: ## golangci-lint; the first release's files, which .golangci.yml lists, ge
 		(cd "$$(dirname $$module)" && GOWORK=off $(LINTER) run) || status=1; done; \
 	$(LINTER) run --build-tags failpoints ./libs/shared/failpoint ./tests/client || status=1; exit $$status
 
+# These three linters report what only Linux uses.
 lint-macos: LINT_EXEC = -exec 'env GOOS=darwin GOARCH=arm64'
 lint-macos: ## the same for the product's module as macOS compiles it; a release check
-	$(LINTER) run
+	$(LINTER) run --disable unused,nolintlint,staticcheck
 
 # The versions are part of the generated files. Debian 12 has this protoc
 # (protobuf-compiler); the plugin comes with
