@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the linter, the API check and the upgrade tests need earlier releases
+          fetch-depth: 0 # the API check and the upgrade tests need earlier releases
           persist-credentials: false
       - uses: ./.github/actions/go
       - uses: ./.github/actions/languages
