@@ -25,10 +25,24 @@ func Go(args ...string) *exec.Cmd {
 func cached(t testing.TB, name string) (path string, unlock func()) {
 	t.Helper()
 	path = filepath.Join(cacheDir(), name)
-	lock, err := os.Create(path + ".lock")
-	must.OK(t, err)
-	must.OK(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
-	return path, func() { lock.Close() }
+	return path, lock(t, path+".lock")
+}
+
+// lock waits for an exclusive lock on a file, which it creates.
+func lock(t testing.TB, path string) (unlock func()) {
+	t.Helper()
+	file := must.In(t).Get(os.Create(path))
+	must.OK(t, syscall.Flock(int(file.Fd()), syscall.LOCK_EX))
+	return func() { file.Close() }
+}
+
+// repositoryRoot also works for tests in another module, such as tests/external, which lacks the programs' dependencies.
+func repositoryRoot() (string, error) {
+	root, err := Go("list", "-m", "-f", "{{.Dir}}", "github.com/kvorum/kvorum").Output()
+	if err != nil {
+		return "", fmt.Errorf("finding the repository's root: %w", err)
+	}
+	return strings.TrimSpace(string(root)), nil
 }
 
 // cacheDir is in the user's cache directory. Without one, it is the directory of today's programs.

@@ -132,8 +132,11 @@ func Start(t testing.TB, o Options) *Cluster {
 		c.Gateways = c.Nodes[:o.Gateways]
 	}
 	c.awaitReady(o.Fanouts > 0)
-	if o.programs == bin {
+	switch o.programs {
+	case bin:
 		c.AwaitVersion(o.Nodes, roster.Version)
+	case nextRelease():
+		c.AwaitVersion(o.Nodes, roster.Unreleased)
 	}
 	if o.Nodes == 1 && o.Joiners > 0 { // a node that is alone in its --peers admits no member
 		c.Nodes[0].Terminate()
@@ -286,12 +289,11 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(bin)
-	// The tests may be in another module, such as tests/external, which lacks the programs' dependencies.
-	root, err := Go("list", "-m", "-f", "{{.Dir}}", "github.com/kvorum/kvorum").Output()
+	root, err := repositoryRoot()
 	if err != nil {
-		return 1, fmt.Errorf("finding the repository's root: %w", err)
+		return 1, err
 	}
-	out, err := Go("-C", strings.TrimSpace(string(root)), "build", "-ldflags=-w", "-o", bin+"/",
+	out, err := Go("-C", root, "build", "-ldflags=-w", "-o", bin+"/",
 		"github.com/kvorum/kvorum/services/node/cmd/kvorum-node",
 		"github.com/kvorum/kvorum/services/watch/cmd/kvorum-watch",
 		"github.com/kvorum/kvorum/services/etcd/cmd/kvorum-etcd",

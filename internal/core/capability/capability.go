@@ -101,6 +101,13 @@ const (
 	ProtectedMode Capability = 10
 	// Relays says that every node serves the requests that another node relays. It changes no command.
 	Relays Capability = 10
+
+	// RefusalsNotRemembered does not remember a refusal for a missing login or permission under the message id.
+	RefusalsNotRemembered Capability = 11
+	// AdditionsKeepDeadlines leaves the deadline of a key alone when a put adds to its number, and gives a counter to its bucket.
+	AdditionsKeepDeadlines Capability = 11
+	// ShortLivedIDs keeps the message ids that a relay has added apart from those that clients have chosen.
+	ShortLivedIDs Capability = 11
 )
 
 // In reports whether a cluster has the capability.

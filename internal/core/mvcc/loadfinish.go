@@ -73,7 +73,7 @@ func foundCluster(b *batch, r *command.Roster) error {
 		r.Voters = append(r.Voters, m.Id)
 	}
 	var next *command.Roster
-	for next.GetVersion() < roster.Version {
+	for next.GetVersion() < roster.Supported() {
 		change, err := roster.NextVersion(next, r)
 		if err == nil {
 			next, err = roster.Change(next, change)

@@ -46,8 +46,8 @@ func decodeRoster(b []byte) (*command.Roster, error) {
 	if err := proto.Unmarshal(encoded, r); err != nil {
 		return nil, fmt.Errorf("%w: roster: %w", store.ErrCorrupt, err)
 	}
-	if r.Version > roster.Version {
-		return nil, fmt.Errorf("mvcc: the cluster has version %d, this program supports %d: upgrade it", r.Version, roster.Version)
+	if r.Version > roster.Unreleased {
+		return nil, fmt.Errorf("mvcc: the cluster has version %d, this program supports %d: upgrade it", r.Version, roster.Unreleased)
 	}
 	return r, nil
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Version is the newest cluster version that this program knows.
+// Version is the newest cluster version that users get. See Unreleased for the next one.
 const Version = 10
 
 // VersionAuth is the cluster version that introduced users and roles.

@@ -47,7 +47,7 @@ func NextVersion(r, ready *command.Roster) (*command.Change, error) {
 // were asked, because a new member may run an older program.
 func raiseVersion(r *command.Roster, to *command.Raise) error {
 	switch {
-	case to.Version != r.Version+1 || to.Version > Version:
+	case to.Version != r.Version+1 || to.Version > Unreleased:
 		return api.Errorf(api.KindBadRequest, "cluster version %d cannot follow %d", to.Version, r.Version)
 	case to.Changes != r.Changes:
 		return api.Errorf(api.KindUnavailable, "the members have changed since they confirmed cluster version %d", to.Version)

@@ -24,10 +24,9 @@ import (
 //
 // A directory with a format above formatNewest is refused. A format below formatFounded kept the Raft log in a Badger database,
 // and is treated as corruption: the node rebuilds itself if the other nodes have all the data, and otherwise changes nothing.
-const (
-	formatFounded = 2 // cluster version 0: the members are those that founded the cluster
-	formatNewest  = formatFounded + roster.Version
-)
+const formatFounded = 2 // cluster version 0: the members are those that founded the cluster
+
+var formatNewest = formatFounded + int(roster.Supported())
 
 // formatOf returns the format that corresponds to the cluster version in m.
 func formatOf(m joining.Membership) int { return formatFounded + int(m.Roster.GetVersion()) }

@@ -77,7 +77,7 @@ func checkNoFormerMembers(ctx context.Context, outsider *cluster.View) error {
 
 // awaitEmpty returns when all members of the outsider's roster answer without data in the same round.
 func awaitEmpty(ctx context.Context, outsider *cluster.View, peers *cluster.Peers, o Options) error {
-	hello := rules.Hello{Node: outsider.NodeID, Version: roster.Version}
+	hello := rules.Hello{Node: outsider.NodeID, Version: roster.Supported()}
 	logged := time.Now()
 	wait.Poll(ctx, askPeersEvery, func() bool {
 		awaited := notEmpty(peers, outsider.Others(), peers.Broadcast[rules.Reply](ctx, cluster.SubjectHello, hello))

@@ -135,7 +135,7 @@ func (r *Restore) member() (badgerstore.Identity, rules.Membership) {
 	self := r.Peers[0]
 	id := badgerstore.Identity{ClusterID: cluster.ID(r.Peers, r.Token), NodeID: self.ID(), Name: self.Name}
 	me := &command.Member{Id: id.NodeID, Name: self.Name, Incarnation: cluster.NewIncarnation(), PeerAddress: self.Address}
-	is := &command.Roster{Version: roster.Version, Members: []*command.Member{me}, Voters: []uint64{me.Id}}
+	is := &command.Roster{Version: roster.Supported(), Members: []*command.Member{me}, Voters: []uint64{me.Id}}
 	return id, rules.Membership{
 		Incarnation: me.Incarnation, State: rules.StateMember, Founders: map[uint64]uint64{me.Id: me.Incarnation},
 		Roster: is, Token: cmp.Or(r.Token, cluster.DefaultToken), Restored: true,

@@ -55,7 +55,7 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 // Hello sends h to all other members, and returns the replies. It adopts a newer roster from the replies, so the next call also
 // reaches that roster's members.
 func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply {
-	h.Version = roster.Version
+	h.Version = roster.Supported()
 	replies := p.Broadcast[rules.Reply](ctx, SubjectHello, h)
 	// A node without a cluster UID may have routes to two clusters. It adopts the UID of the newest roster, and the bus then
 	// refuses the other cluster.

@@ -109,7 +109,7 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 		if j.isOutdated(h) {
 			return
 		}
-		reply.Version, reply.Self, reply.Users = roster.Version, j.self, j.data.AuthEnabled.Load()
+		reply.Version, reply.Self, reply.Users = roster.Supported(), j.self, j.data.AuthEnabled.Load()
 		if r := j.raft.State().Roster; r.Version > 0 {
 			reply.Roster = r
 		}

@@ -65,7 +65,7 @@ func (j *Manager) reconcile(ctx context.Context, routes Routes) {
 
 func logChanges(log *slog.Logger, was, is *command.Roster) {
 	// The leader raises the version one step at a time, also in a new cluster. Only the last step is logged.
-	if was.Version < is.Version && is.Version == roster.Version {
+	if was.Version < is.Version && is.Version == roster.Supported() {
 		log.Info("the cluster uses the newest cluster version: older releases refuse this node's data", "cluster version", is.Version)
 	}
 	for _, m := range is.Members {

@@ -27,7 +27,7 @@ const (
 // members can be downgraded.
 func (j *Manager) upgradeVersion(ctx context.Context) {
 	noticeAt := time.Now().Add(cluster.WaitingNotice)
-	for pause := upgradeStep; j.raft.State().Roster.GetVersion() < roster.Version && wait.Sleep(ctx, pause); {
+	for pause := upgradeStep; j.raft.State().Roster.GetVersion() < roster.Supported() && wait.Sleep(ctx, pause); {
 		role := j.raft.Role()
 		pause = upgradeEvery
 		if !role.Serving && (role.Leading || role.Leader == 0) && j.raft.State().Revision == 1 {
@@ -53,10 +53,10 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 // agreed returns a roster of all members if they all support the newest cluster version. Otherwise it returns nil, and the names
 // of the members that are unreachable or too old. It does not wait for a member whose removal was requested.
 func (j *Manager) agreed(ctx context.Context) (ready *command.Roster, missing []string) {
-	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Version}
-	found := &command.Roster{Version: roster.Version, Members: []*command.Member{j.self}, Voters: current.Voters}
+	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Supported()}
+	found := &command.Roster{Version: roster.Supported(), Members: []*command.Member{j.self}, Voters: current.Voters}
 	for id, r := range j.peers.Broadcast[rules.Reply](ctx, cluster.SubjectHello, hello) {
-		if r.Version >= roster.Version && r.State == rules.StateMember && r.Self.GetId() == id {
+		if r.Version >= roster.Supported() && r.State == rules.StateMember && r.Self.GetId() == id {
 			found.Members = append(found.Members, r.Self)
 		}
 	}
