@@ -25,6 +25,7 @@ if python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' && python3 -m v
 	$pip install --requirement python/requirements-dev.txt
 	$pip wheel --no-deps --no-build-isolation --wheel-dir "$dir/python" ./python
 	$pip install --no-index "$dir"/python/kvorum-*.whl
+	$pip install --no-deps --target "$dir/python/nats-py-2.14" nats-py==2.14.0 # it sends line breaks in headers
 	echo "export KVORUM_TEST_PYTHON='$dir/python/bin/python'" >&3
 else
 	echo "Python 3.15 with venv, or its package registry, is not available"

@@ -113,6 +113,7 @@ func TestWriteHeaders(t *testing.T) {
 	for _, line := range []string{
 		"Nats-Expected-Last-Sequence: 3", "Nats-Expected-Last-Subject-Sequence: x", "Nats-Expected-Last-Subject-Sequence-Subject: $KV.b.>", "Nats-Expected-Stream: KV_c",
 		"Nats-Rollup: all", "Nats-Rollup: sub", "Nats-Batch-Id: 1", "Nats-Incr: +1", "Kv-Add: 1", "Nats-TTL: 10ms", "Nats-TTL: -5", "KV-Operation: MOVE",
+		"Kv-Note: two\nlines", "Kv-Note: subject\n\nbody: text", "Other: two\r\nlines",
 	} {
 		if err := new(Write).Parse("$KV.b.a", header(line), nil); err == nil {
 			t.Errorf("%s is accepted", line)

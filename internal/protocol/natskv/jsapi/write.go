@@ -32,13 +32,8 @@ func (w *Write) Parse(subject string, header, data []byte) error {
 		return InvalidKey(subject)
 	}
 	w.Request.HeaderBytes = int64(len(header))
-	_, lines, _ := bytes.Cut(header, []byte("\n"))
-	for line := range bytes.Lines(lines) {
-		if name, value, ok := strings.Cut(string(line), ":"); ok {
-			if err := w.header(name, strings.TrimSpace(value)); err != nil {
-				return err
-			}
-		}
+	if err := w.headers(header); err != nil {
+		return err
 	}
 	if w.Rollup && w.Request.Operation != kvpb.BucketWriteRequest_PURGE {
 		return BadRequest.Unsupported("Nats-Rollup without KV-Operation: PURGE")
@@ -57,6 +52,23 @@ func InvalidKey(subject string) *Error {
 // unsupportedHeaders are the prefixes of headers that change the meaning of a write in JetStream. Other
 // headers are ignored, such as those that a message has kept from a get or from another stream.
 var unsupportedHeaders = []string{"Nats-Expected-", "Nats-Rollup", "Nats-Batch-", "Nats-Schedule", "Nats-Marker-Reason"}
+
+var errLineBreak = BadRequest.Errorf("the headers are malformed, probably because a value contains a line break: remove it, or write it as %%0A in %s", api.HeaderNote)
+
+// headers parses a block of headers. Each line between the first and the final empty one must have a name and a value.
+func (w *Write) headers(block []byte) error {
+	_, lines, _ := bytes.Cut(block, []byte("\n"))
+	for line := range bytes.Lines(bytes.TrimRight(lines, "\r\n")) {
+		name, value, ok := strings.Cut(string(line), ":")
+		if !ok {
+			return errLineBreak
+		}
+		if err := w.header(name, strings.TrimSpace(value)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func (w *Write) header(name, value string) (err error) {
 	is := func(want string) bool { return strings.EqualFold(name, want) }
