@@ -35,6 +35,10 @@ func (m *Member) answerFor() int64 { return int64(m.timing.Election()) }
 // support that version. The request raises the cluster version by one step towards that version.
 func (m *Member) Change(r Request, c *command.Change) {
 	if ready := c.GetFound(); ready.GetVersion() > 1 {
+		if m.roster.GetVersion() >= ready.Version { // an earlier request was applied after this one was made
+			m.refused(r.Tag, api.Errorf(api.KindBadRequest, "the cluster already has version %d", m.roster.Version))
+			return
+		}
 		var err error
 		if c, err = roster.NextVersion(m.roster, ready); err != nil {
 			m.refused(r.Tag, err)

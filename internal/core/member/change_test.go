@@ -50,3 +50,17 @@ func TestChangeOfMembers(t *testing.T) {
 		t.Errorf("after a restart it leads %+v", f)
 	}
 }
+
+func TestVersionRisesNoFurtherThanTheMembersSupport(t *testing.T) {
+	s := newSolo(t, 1)
+	s.lead()
+	ready := &command.Roster{Version: 2, Members: []*command.Member{{Id: 1, Name: "one"}}, Voters: []uint64{1}}
+	for range 3 {
+		s.change("raise", &command.Change{Change: &command.Change_Found{Found: ready}})
+		s.step(1)
+		s.settle()
+	}
+	if version := s.machine.Published().Roster.GetVersion(); version != ready.Version {
+		t.Errorf("the cluster has version %d, want %d", version, ready.Version)
+	}
+}
