@@ -165,7 +165,7 @@ func TestHistoryCommands(t *testing.T) {
 		k.want(0, "2\n", "^$", "list", "/app/", "--count", "--at", then)
 		k.want(0, "/app/a\n", "^$", "list", "/app/", "--keys", "--at", rev(2))
 		k.want(3, "", "did not exist", "get", "/app/b", "--at", rev(2))
-		k.want(0, `- /app/a .*old.*\n\+ /app/a .*new.*\n- /app/b b\n`, "^$", "diff", then, "--key", "/app/")
+		k.want(0, `--- /app/a\n\+\+\+ /app/a\n@@ .*\n x\n-old\n\+new\n\n- /app/b b\n`, "^$", "diff", then, "--key", "/app/")
 		k.want(1, "", `"2262-01-01 00:00" is 2262-01-01 00:00:00 [+-]\d{4} (?s:.*)future`, "get", "/app/a", "--at", "2262-01-01 00:00")
 	}
 	read()

@@ -21,7 +21,7 @@ func TestApply(t *testing.T) {
 	before := f.put(tree{"/app/same": "1", "/app/db/host": "old", "/app/extra": "x", "/apple": "x"})
 	f.write(tree{"src/same": "1", "src/db/host": "new\r\n\x1b", "src/.hidden": "", "src/.git/config": "x", "src/sub/.git": "x", "src/.kvorum-sync/lock": ""})
 	f.must(os.Symlink("same", f.path("src/link")))
-	const diff = "+ /app/.hidden \"\"\n- /app/db/host old\n+ /app/db/host \"new\\r\\n\\x1b\"\n- /app/extra x\n+ /app/link 1\n"
+	const diff = "+ /app/.hidden \"\"\n--- /app/db/host\n+++ /app/db/host\n@@ -1 +1,2 @@\n-old\n+\"new\\r\"\n+\"\\x1b\"\n\n- /app/extra x\n+ /app/link 1\n"
 	if out := f.run(0, "", "apply", "src", "/app", "--prune", "--dry-run"); out != diff || f.snapshot("/").Revision() != before {
 		t.Fatalf("dry run:\n%s", out)
 	}

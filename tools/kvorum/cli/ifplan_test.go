@@ -41,5 +41,8 @@ func TestApplyWritesOnlyTheReviewedPlan(t *testing.T) {
 	e.do("put /other 1", apply+" --prune")
 	must.Equal(t, e.keys(), "/app/empty= /app/pool=50 /other=1")
 	e.expect(review()+" --prune", 0, "no changes")
+	e.expect(apply+" --prune", 0, "no changes") // a job that is run again
+	e.do("put /app/pool 11")
+	refused(apply + " --prune")
 	e.expect("apply "+file+" /app/ --if-plan 12", cli.ExitUsage, "32 hex digits")
 }

@@ -18,9 +18,10 @@ func TestApplyTreatsAnOverrideAsAChange(t *testing.T) {
 	file := must.TempFile(t, "app.json", `{"pool": 50}`)
 	check := "apply --diff --prune --exit-code " + file + " /app/"
 	e.do("apply "+file+" /app/", "put /app/alive up --ttl 1h", check)
-	for _, value := range []string{"5", "50"} {
+	const expiry = "~ /app/pool had a TTL of 1h0m0s, and gets no lease or TTL\n"
+	for value, preview := range map[string]string{"5": "- /app/pool 5\n+ /app/pool 50\n" + expiry, "50": expiry} {
 		e.do("put /app/pool --ttl 1h " + value)
-		must.Equal(t, e.expect(check, cli.ExitNo, "/app/pool with a lease or TTL"), "- /app/pool "+value+"\n+ /app/pool 50\n")
+		must.Equal(t, e.expect(check, cli.ExitNo, "/app/pool with a lease or TTL"), preview)
 		e.expect("apply --dry-run "+file+" /app/", cli.ExitNo, "--include-ephemeral")
 		e.follow(cli.ExitNo, "apply", file, "/app/")
 		must.Equal(t, e.isEphemeral("/app/pool"), false)

@@ -3,19 +3,16 @@ package display
 import (
 	"encoding/hex"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 )
-
-// around is how many equal lines are shown before and after a difference.
-const around = 3
 
 // Comparison is two values side by side.
 type Comparison struct {
 	Rows []Row
 	Same bool // byte for byte
-	// Formatted says that the values differ only in the formatting of their JSON.
+	// Formatted says that the values differ only in the formatting of their JSON. The rows then have the lines as they are stored.
 	Formatted bool
 	Cut       bool // there are more rows
 }
@@ -31,6 +28,7 @@ type Row struct {
 type Line struct {
 	Number          int
 	Begin, Mid, End string
+	Unterminated    bool // the line lacks the final line break that the other value has
 }
 
 // Content returns the value of an existing key for Compare. It is never nil, even if it is empty.
@@ -38,108 +36,79 @@ func Content(kv client.KeyValue) []byte { return append([]byte{}, kv.Value...) }
 
 // Compare puts two versions of a key's value side by side, as the page of the key shows
 // them. nil stands for a key that does not exist.
-func Compare(key string, old, new []byte) Comparison {
-	if string(old) == string(new) && (old == nil) == (new == nil) {
+func Compare(key string, before, after []byte) Comparison {
+	if string(before) == string(after) && (before == nil) == (after == nil) {
 		return Comparison{Same: true}
 	}
-	a, b := linesOf(key, old), linesOf(key, new)
-	if IsText(old) != IsText(new) && old != nil && new != nil {
-		a, b = hexLines(old), hexLines(new)
+	var c Comparison
+	var x, y string
+	if IsText(before) && IsText(after) {
+		x, y = shownText(key, before), shownText(key, after)
+		if c.Formatted = x == y && x != ""; c.Formatted {
+			x, y = string(before), string(after)
+		}
+	} else {
+		x, y = hex.Dump(before), hex.Dump(after)
 	}
-	rows := fold(pair(a, b, edits(a, b)))
-	return Comparison{Rows: rows[:min(len(rows), RowsMax)], Formatted: len(rows) == 0, Cut: len(rows) > RowsMax}
+	a, b := changeset.SplitLines(x, y)
+	switch { // a key that is created or deleted with an empty value gets a row too
+	case len(a)+len(b) > 0:
+	case before == nil:
+		b = []string{"\n"}
+	default:
+		a = []string{"\n"}
+	}
+	rows := rowsOf(changeset.Hunks(a, b), len(a))
+	c.Rows, c.Cut = rows[:min(len(rows), RowsMax)], len(rows) > RowsMax
+	return c
 }
 
-func linesOf(key string, value []byte) []string {
-	switch {
-	case value == nil:
-		return nil
-	case !IsText(value):
-		return hexLines(value)
+// shownText returns a value as Show formats it, with the final line break that formatting JSON would drop.
+func shownText(key string, value []byte) string {
+	shown := Show(key, value)
+	if shown.Form == FormJSON && strings.HasSuffix(string(value), "\n") {
+		return shown.Text + "\n"
 	}
-	return strings.Split(strings.TrimSuffix(Show(key, value).Text, "\n"), "\n")
+	return shown.Text
 }
 
-func hexLines(value []byte) []string {
-	return strings.Split(strings.TrimSuffix(hex.Dump(value), "\n"), "\n")
-}
-
-// pair builds the rows of a comparison. An unchanged line shares a row with its copy, and a replaced line with its replacement.
-func pair(a, b []string, kept []int) (rows []Row) {
-	j := 0
-	for i := 0; i <= len(a); i++ {
-		begin := i
-		for i < len(a) && kept[i] < 0 {
-			i++
+// rowsOf builds the rows of a comparison. An unchanged line shares a row with its copy, and a replaced line with its replacement.
+func rowsOf(hunks []changeset.Hunk, oldLines int) (rows []Row) {
+	var left, right int // the lines that are done
+	skipTo := func(line int) {
+		if line > left {
+			rows = append(rows, Row{Skipped: line - left})
 		}
-		stop := len(b)
-		if i < len(a) {
-			stop = kept[i]
-		}
-		for l, r := begin, j; l < i || r < stop; l, r = l+1, r+1 {
-			rows = append(rows, replaced(a, b, l, i, r, stop))
-		}
-		if i < len(a) {
-			rows = append(rows, Row{Left: Line{Number: i + 1, Begin: a[i]}, Right: Line{Number: stop + 1, Begin: b[stop]}})
-		}
-		j = stop + 1
 	}
+	for _, h := range hunks {
+		skipTo(h.OldStart)
+		left, right = h.OldStart, h.NewStart
+		for _, run := range h.Runs {
+			for i := range max(len(run.Old), len(run.New)) {
+				rows = append(rows, rowOf(lineOf(run.Old, i, left), lineOf(run.New, i, right)))
+			}
+			left, right = left+len(run.Old), right+len(run.New)
+		}
+	}
+	skipTo(oldLines)
 	return rows
 }
 
-// replaced returns a row with line l of a and line r of b. A side is empty if its index has reached lEnd or rEnd.
-func replaced(a, b []string, l, lEnd, r, rEnd int) Row {
-	switch {
-	case l >= lEnd:
-		return Row{Changed: true, Right: Line{Number: r + 1, Mid: b[r]}}
-	case r >= rEnd:
-		return Row{Changed: true, Left: Line{Number: l + 1, Mid: a[l]}}
+// lineOf returns lines[i], wholly marked as different, or no line if there is none. before is the number of lines before lines.
+func lineOf(lines []string, i, before int) Line {
+	if i >= len(lines) {
+		return Line{}
 	}
-	x, y := a[l], b[r]
-	begin, end := 0, 0
-	for begin < min(len(x), len(y)) && x[begin] == y[begin] {
-		begin++
-	}
-	for (begin > 0 && begin < len(x) && !utf8.RuneStart(x[begin])) || (begin > 0 && begin < len(y) && !utf8.RuneStart(y[begin])) {
-		begin--
-	}
-	for end < min(len(x), len(y))-begin && x[len(x)-1-end] == y[len(y)-1-end] {
-		end++
-	}
-	for end > 0 && !utf8.RuneStart(x[len(x)-end]) {
-		end--
-	}
-	part := func(s string, number int) Line {
-		return Line{number, s[:begin], s[begin : len(s)-end], s[len(s)-end:]}
-	}
-	return Row{Changed: x != y, Left: part(x, l+1), Right: part(y, r+1)}
+	text, terminated := strings.CutSuffix(lines[i], "\n")
+	return Line{Number: before + i + 1, Mid: text, Unterminated: !terminated}
 }
 
-// fold leaves out equal lines that are far from any difference.
-func fold(rows []Row) (short []Row) {
-	near := make([]bool, len(rows))
-	for i, r := range rows {
-		if r.Changed {
-			for j := max(0, i-around); j <= min(len(rows)-1, i+around); j++ {
-				near[j] = true
-			}
-		}
+// rowOf puts two lines of lineOf in a row, and leaves only the part marked in which they differ.
+func rowOf(left, right Line) Row {
+	changed := left.Number == 0 || right.Number == 0 || left.Mid != right.Mid || left.Unterminated != right.Unterminated
+	begin, end := changeset.CommonEnds(left.Mid, right.Mid)
+	for _, l := range []*Line{&left, &right} {
+		l.Begin, l.Mid, l.End = l.Mid[:begin], l.Mid[begin:len(l.Mid)-end], l.Mid[len(l.Mid)-end:]
 	}
-	for i := 0; i < len(rows); i++ {
-		begin := i
-		for i < len(rows) && !near[i] {
-			i++
-		}
-		switch skipped := i - begin; {
-		case skipped == len(rows): // there is no difference
-		case skipped == 1:
-			short = append(short, rows[begin])
-		case skipped > 1:
-			short = append(short, Row{Skipped: skipped})
-		}
-		if i < len(rows) {
-			short = append(short, rows[i])
-		}
-	}
-	return short
+	return Row{Left: left, Right: right, Changed: changed}
 }

@@ -1,5 +1,5 @@
-// Package changelog formats the changes that kvorum log prints. Keys, authors and notes are
-// quoted where they could be mistaken for other output.
+// Package changelog formats changes of keys, for kvorum log and for the previews of the commands that write. Keys, authors and
+// notes are quoted where they could be mistaken for other output.
 package changelog
 
 import (
@@ -8,9 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
-
-	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
@@ -47,8 +44,9 @@ func Title(e client.Event) string {
 	return title
 }
 
-// Patch is a change as a header and a unified diff against e.Prev.
-func Patch(e client.Event) string {
+// Patch is a change as a header and a unified diff against e.Prev. width is that of the terminal, on which the lines are
+// formatted as in Preview. With 0, they are left as they are, so that patch(1) can apply them.
+func Patch(e client.Event, width int) string {
 	var b strings.Builder
 	key := term.QuoteKey(e.KV.Key)
 	fmt.Fprintf(&b, "revision %d: %s %s\n", e.Position.Revision, Kind(e), key)
@@ -58,7 +56,7 @@ func Patch(e client.Event) string {
 		}
 	}
 	var before []byte
-	from, to := "/dev/null", "/dev/null"
+	from, to := noFile, noFile
 	if e.Prev != nil {
 		before, from = e.Prev.Value, fmt.Sprintf("%s\trevision %d", key, e.Prev.ModRevision)
 	} else if !e.Created() {
@@ -72,24 +70,18 @@ func Patch(e client.Event) string {
 		b.WriteString("The value is unchanged.\n")
 	case !isText(before) || !isText(after):
 		fmt.Fprintf(&b, "Binary value: %d bytes before, %d after.\n", len(before), len(after))
-	default:
-		old, new := string(before), string(after)
-		if !strings.HasSuffix(old, "\n") && !strings.HasSuffix(new, "\n") {
-			old, new = endLine(old), endLine(new) // most values have no final newline
+		x, y := valueTexts(before, after, width, 0)
+		if e.Prev != nil {
+			fmt.Fprintln(&b, "Before:", x)
 		}
-		b.WriteString(udiff.Unified(from, to, old, new))
+		if !e.Delete {
+			fmt.Fprintln(&b, "After: ", y)
+		}
+	case len(before)+len(after) > 0:
+		fmt.Fprintln(&b, strings.Join(unified(from, to, before, after, style{quote: width > 0, width: width}), "\n"))
 	}
 	return b.String()
 }
-
-func endLine(text string) string {
-	if text == "" {
-		return ""
-	}
-	return text + "\n"
-}
-
-func isText(value []byte) bool { return utf8.Valid(value) && bytes.IndexByte(value, 0) < 0 }
 
 // Kind returns put, delete or expire.
 func Kind(e client.Event) string {

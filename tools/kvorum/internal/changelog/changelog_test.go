@@ -26,10 +26,10 @@ func TestPatch(t *testing.T) {
 		"put /k\n--- /dev/null\n+++ /k\trevision 5\n@@ -0,0 +1 @@\n+a\n":                                          created,
 		"delete /k\n--- /k\trevision 3\n+++ /dev/null\n@@ -1 +0,0 @@\n-a\n":                                       deleted,
 		"put /k\nThe value is unchanged.\n":                                                                       put("a", was("a")),
-		"put /k\nBinary value: 1 bytes before, 2 after.\n":                                                        put("\x00\xff", was("a")),
+		"put /k\nBinary value: 1 bytes before, 2 after.\nBefore: a\nAfter:  \"\\x00\\xff\"\n":                     put("\x00\xff", was("a")),
 		"put /k\nThe previous value is no longer stored.\n--- /dev/null\n+++ /k\trevision 5\n@@ -0,0 +1 @@\n+b\n": put("b", nil),
 	} {
-		if got := Patch(e); got != "revision 5: "+want {
+		if got := Patch(e, 0); got != "revision 5: "+want {
 			t.Errorf("got:\n%swant:\nrevision 5: %s", got, want)
 		}
 	}
@@ -42,7 +42,7 @@ func TestTextStaysText(t *testing.T) {
 	for name, c := range map[string]struct {
 		text        string
 		lines, tabs int
-	}{"title": {Title(e), 0, 0}, "row": {Row(e, func([]byte) string { return "" }), 0, 6}, "patch": {Patch(e), 4, 0}} {
+	}{"title": {Title(e), 0, 0}, "row": {Row(e, func([]byte) string { return "" }), 0, 6}, "patch": {Patch(e, 0), 4, 0}} {
 		if strings.Count(c.text, "\n") != c.lines || strings.Count(c.text, "\t") != c.tabs || strings.ContainsAny(c.text, "\x1b\u202e") || !strings.Contains(c.text, "eve") {
 			t.Errorf("%s: %q", name, c.text)
 		}

@@ -34,7 +34,7 @@ func ApplyCommand() *command.Command {
 	escape := fs.Bool("escape-slashes", false, "store a slash in a name as %2F, instead of separating path segments with it")
 	ephemeral := command.NewEphemeralFilter(fs)
 	guard := command.NewPrefixGuard("apply", fs)
-	ifPlan := fs.String("if-plan", "", "write only if the changes are still those for which --diff printed this `DIGEST`; otherwise exit with 3")
+	ifPlan := fs.String("if-plan", "", "write only if the changes are still those for which --diff printed this `DIGEST`, or none are left; otherwise exit with 3")
 	return &command.Command{
 		Name: "apply", Args: "SOURCE PREFIX", Summary: "load keys from a file or directory", Least: 2, Most: 2, Flags: fs,
 		Example: "kvorum apply config.yaml /app/\n" +
@@ -149,9 +149,10 @@ func readCurrent(ctx context.Context, s *command.Session, prefix string, entries
 	return apply.Read(ctx, c, prefix, names)
 }
 
-// previewPlan prints the changes and the digest of a dry run. It fails if reviewed, the value of --if-plan, is another digest.
+// previewPlan prints the changes and the digest of a dry run. It fails if reviewed, the value of --if-plan, is another digest,
+// unless nothing is left to change, as when a job is run again.
 func previewPlan(s *command.Session, plan *changeset.Plan, reviewed string) (err error) {
-	stale := reviewed != "" && !strings.EqualFold(reviewed, plan.Digest())
+	stale := reviewed != "" && len(plan.Changes) > 0 && !strings.EqualFold(reviewed, plan.Digest())
 	switch {
 	case plan.DryRun:
 		err = printChanges(s, plan.Changes...)

@@ -21,8 +21,9 @@ func DiffCommand() *command.Command {
 		Example: "kvorum diff 120 135\n" +
 			"kvorum diff --key /db/ 120",
 		Details: "Prints each key that differs: - with its value at the first revision, + with its value at the second, which\n" +
-			"defaults to the current one. With -o json, prints the changes from the first to the second. Compacted\n" +
-			"revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n" +
+			"defaults to the current one. A value of several lines is printed as a unified diff, and ~ marks a changed lease or TTL.\n" +
+			"With -o json, prints the changes from the first to the second.\n\n" +
+			"Compacted revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n" +
 			"Keys that exist only with a lease or TTL, such as locks and heartbeats, are skipped.\n\n" + command.TimeHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			revisions := make([]client.Moment, 2)

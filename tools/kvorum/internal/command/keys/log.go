@@ -193,7 +193,7 @@ func printLog(s *command.Session, events []client.Event, patch bool, shown int64
 		case s.Output == "json":
 			err = s.JSON(e.Proto())
 		case patch:
-			_, err = fmt.Fprintln(s.Out, changelog.Patch(e))
+			_, err = fmt.Fprintln(s.Out, changelog.Patch(e, s.Width))
 		case s.Width > 0 && s.Output == "": // seven columns do not fit on a terminal
 			lines := []string{changelog.Title(e), command.EventLine(s, " ", e)}
 			if e.Position.Revision == shown {
