@@ -122,7 +122,7 @@ func parseUntil(s string, approximate bool) (backup.Until, error) {
 	if m.Implied {
 		fmt.Fprintf(os.Stderr, "--until %q is %s\n", s, m)
 	}
-	return backup.Until{Revision: m.Revision, Time: m.Time, Approximate: approximate}, nil
+	return backup.Until{Revision: m.Revision, Time: m.Time, Earliest: m.Start, Approximate: approximate}, nil
 }
 
 func checkRestore(r *bootstrap.Restore, name string) error {

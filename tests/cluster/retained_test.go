@@ -154,6 +154,10 @@ func TestHistoryCommands(t *testing.T) {
 	k.ok("put", "/app/b", "b")
 	then := time.Now().Format(time.RFC3339Nano)
 	k.ok("put", "/plain", "new")
+	// A time that the log prints selects that change.
+	shown := must.In(t).Get(cl.Get(ctx, "/plain")).Time.Format(time.RFC3339)
+	k.want(0, "new\n", "^$", "get", "/plain", "--at", shown)
+	k.want(0, `(?s:.*)/plain +new(?s:.*)`, "", "log", "/plain", "--since", shown)
 	k.ok("put", "/app/a", "x\nnew\n", "--note", "naïve \"fix\"")
 	k.ok("del", "/app/b", "--note", "unused")
 	log := `REVISION +TIME +AUTHOR +CHANGE +KEY +VALUE +NOTE\n` + rev(6) + ` +20\S+ +- +delete +/app/b +- +unused\n` + rev(5) + ` .* "naïve \\"fix\\""\n.* /app/b +b +-\n.*old.*\n`

@@ -26,6 +26,8 @@ const (
 type Until struct {
 	Revision int64
 	Time     time.Time
+	// Earliest, if set, accepts a backup that ends between Earliest and Time, such as during the second that a user has named.
+	Earliest time.Time
 	// Approximate accepts a nearby state where the exact one is unknown, instead of ErrInexact.
 	Approximate bool
 }

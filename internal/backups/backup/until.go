@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -146,7 +147,7 @@ func dropEntries(p *kvpb.BackupPage, late func(*kvpb.JournalEntry) bool) bool {
 func (c *truncator) end(last *kvpb.BackupPage) error {
 	switch millis := c.Time.UnixMilli(); {
 	case c.reached || last == nil:
-	case c.Revision > last.Revision, !c.Time.IsZero() && millis > last.TimeMillis:
+	case c.Revision > last.Revision, !c.Time.IsZero() && cmp.Or(c.Earliest, c.Time).UnixMilli() > last.TimeMillis:
 		return fmt.Errorf("the backup ends before that point, with %s", moment(last))
 	case !c.Time.IsZero() && millis < last.TimeMillis && c.guesses(last):
 		return fmt.Errorf("%w: it ends with revision %d, and does not record when the next one was written; specify a revision instead", ErrInexact, last.Revision)

@@ -142,6 +142,9 @@ func TestEveryFormatStaysReadable(t *testing.T) {
 			{Time: time.Unix(13, 0)}: "[10 11 12 13]",
 			{Revision: 15}:           "ends before that point",
 			{Revision: 9}:            "begins after that point",
+
+			{Time: time.Unix(24, 9e8)}:                             "ends before that point",
+			{Time: time.Unix(24, 9e8), Earliest: time.Unix(24, 0)}: "[20 21 22 23 24]",
 		} {
 			if got := restore(t, dir, until); !strings.Contains(got, want) {
 				t.Errorf("version %d until %v: %s, want %s", version, until, got, want)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +18,10 @@ const Forms = `2026-12-25T14:00:00Z, "2026-12-25 14:00" (local time), "yesterday
 // Moment is a revision or a time.
 type Moment struct {
 	Revision int64
-	Time     time.Time
+	// Time is the last instant that the text stands for, and Start the first. They differ for a time to the second, which stands for
+	// that whole second, because that is how pages and commands print the time of a change. A second that has not ended lasts
+	// until now.
+	Time, Start time.Time
 	// Implied means that the text did not give the time in full: it was local or relative.
 	Implied bool
 }
@@ -50,7 +54,7 @@ func ParseTime(text string, now time.Time) (Moment, error) {
 		return Moment{}, fmt.Errorf("%q %w such as %s", text, err, Forms)
 	case err != nil:
 		return Moment{}, fmt.Errorf("%q %w", text, err)
-	case !m.Time.After(time.Unix(0, 0)) || m.Time.After(time.Unix(0, math.MaxInt64)):
+	case !m.Start.After(time.Unix(0, 0)) || m.Time.After(time.Unix(0, math.MaxInt64)):
 		return Moment{}, fmt.Errorf("%q is not between 1970 and 2262", text)
 	}
 	return m, nil
@@ -62,16 +66,25 @@ func parseTime(text string, now time.Time) (Moment, error) {
 		if err != nil {
 			return Moment{}, errNoTime
 		}
-		return Moment{Time: now.Add(-d), Implied: true}, nil
+		return Moment{Time: now.Add(-d), Start: now.Add(-d), Implied: true}, nil
 	}
 	if text == "NOW" {
-		return Moment{Time: now, Implied: true}, nil
+		return Moment{Time: now, Start: now, Implied: true}, nil
 	}
 	dated := withDate(text, now)
 	m, err := parseDateTime(dated, now)
-	m.Implied = m.Implied || dated != text
+	m.Start, m.Implied = m.Time, m.Implied || dated != text
+	if wholeSecond.MatchString(dated) {
+		m.Time = m.Start.Add(time.Second - time.Nanosecond)
+		if !m.Start.After(now) && m.Time.After(now) {
+			m.Time = now.In(m.Start.Location())
+		}
+	}
 	return m, err
 }
+
+// wholeSecond matches a date and a time with seconds, but without a fraction.
+var wholeSecond = regexp.MustCompile(`^[\d-]+[T ]\d+:\d+:\d+($|[^\d.,])`)
 
 // withDate replaces a leading TODAY or YESTERDAY with its date.
 func withDate(text string, now time.Time) string {

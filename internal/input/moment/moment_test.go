@@ -45,12 +45,34 @@ func TestParse(t *testing.T) {
 		" 1w2d1h30m ago ":                {"2026-12-17T09:30:00Z", true},
 	} {
 		m, err := Parse(text, now)
-		if got := m.Time.UTC().Format(time.RFC3339Nano); err != nil || got != want.utc || m.Implied != want.implied || m.Revision != 0 {
+		if got := m.Start.UTC().Format(time.RFC3339Nano); err != nil || got != want.utc || m.Implied != want.implied || m.Revision != 0 {
 			t.Errorf("%q: %s, %+v, %v; want %+v", text, got, m, err, want)
 		}
 	}
 	if m, err := Parse("120", now); err != nil || m != (Moment{Revision: 120}) {
 		t.Errorf("120: %+v, %v", m, err)
+	}
+}
+
+func TestTimeToTheSecondIncludesThatSecond(t *testing.T) {
+	now := nowIn(t, "UTC").Add(300 * time.Millisecond)
+	for text, want := range map[string]time.Duration{
+		"2026-12-25T14:00:00Z":       time.Second - 1,
+		"2026-12-25 14:00:05 +01:00": time.Second - 1,
+		"yesterday 9:30:05":          time.Second - 1,
+		"2026-12-26 12:00:01":        time.Second - 1,
+		"2026-12-26 12:00:00":        300 * time.Millisecond, // the rest of it is in the future
+		"2026-12-25T14:00:00.0Z":     0,
+		"2026-12-25 14:00:05,25":     0,
+		"2026-12-25 14:00+01:00":     0,
+		"2026-12-25":                 0,
+		"5s ago":                     0,
+		"now":                        0,
+	} {
+		m := must.In(t).Get(Parse(text, now))
+		if got := m.Time.Sub(m.Start); got != want {
+			t.Errorf("%q lasts %v, want %v", text, got, want)
+		}
 	}
 }
 

@@ -17,15 +17,27 @@ import (
 const TimeHelp = "A time is " + moment.Forms + "."
 
 // MomentOf parses a revision or a time. It prints a local or relative time to stderr as an absolute time with its zone.
+// A time to the second includes the changes during that second.
 func (s *Session) MomentOf(name, arg string) (client.Moment, error) {
+	m, err := s.parseMoment(name, arg)
+	return client.Moment{Revision: m.Revision, Time: m.Time}, err
+}
+
+// StartOf is like MomentOf, for the start of a period. To include the same changes, it returns the start of a second.
+func (s *Session) StartOf(name, arg string) (client.Moment, error) {
+	m, err := s.parseMoment(name, arg)
+	return client.Moment{Revision: m.Revision, Time: m.Start}, err
+}
+
+func (s *Session) parseMoment(name, arg string) (moment.Moment, error) {
 	m, err := moment.Parse(arg, time.Now())
 	if err != nil {
-		return client.Moment{}, Usagef("%s %v", name, err)
+		return moment.Moment{}, Usagef("%s %v", name, err)
 	}
 	if m.Implied {
 		s.Logf("%q is %s", arg, m)
 	}
-	return client.Moment{Revision: m.Revision, Time: m.Time}, nil
+	return m, nil
 }
 
 // ExplainCompacted adds a hint about --at to the error for a compacted --revision.

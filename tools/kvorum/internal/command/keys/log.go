@@ -172,7 +172,7 @@ func parseSince(s *command.Session, since string, given bool) (client.Moment, er
 	if d, err := moment.ParseDuration(since); err == nil && d > 0 {
 		since += " ago"
 	}
-	return s.MomentOf("--since", since)
+	return s.StartOf("--since", since)
 }
 
 // addReplaced fills in Prev for each delete of a key that was created in the same revision.
