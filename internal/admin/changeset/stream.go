@@ -9,7 +9,7 @@ import (
 )
 
 // CommitInParts writes any number of changes in several transactions, and holds only one transaction in memory. It returns how
-// many changes it has written. Each change is conditional on the version that it replaces, so no later write is overwritten.
+// many changes it has written. Each change is conditional on the version that it replaces, unless it has Overwrites.
 func CommitInParts(ctx context.Context, c *client.Client, changes iter.Seq2[Change, error]) (done int, err error) {
 	small := func(yield func(Change, error) bool) {
 		changes(func(change Change, err error) bool { return yield(change.WithoutOldValue(), err) })

@@ -35,7 +35,7 @@ func past(t *testing.T, then, now []*kvpb.KeyValue, committed *[]*kvpb.TxnReques
 			if len(req.Success) > api.MaxTxnOps {
 				return refuse(api.Errorf(api.KindTooManyOps, "more than %d operations", api.MaxTxnOps))
 			}
-			if req.DryRun {
+			if req.DryRun || req.Success[0].GetRange() != nil { // or the reads that look for the conflicting key
 				return answer(&kvpb.TxnResponse{Revision: 9})
 			}
 			*committed = append(*committed, req)
