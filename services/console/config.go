@@ -136,8 +136,8 @@ func loopback(host string) bool {
 }
 
 // connect opens a connection, without a login unless options have one.
-func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Client, error) {
-	opts := append([]nats.Option{nats.Name("kvorum-console " + api.SelfFailover)}, login...)
+func (c *Config) connect(ctx context.Context, options ...nats.Option) (*client.Client, error) {
+	opts := append([]nats.Option{nats.Name("kvorum-console " + api.SelfFailover)}, options...)
 	if s := c.NATSCerts; s != nil {
 		opts = append(opts, nats.Secure(s.ClientConfig()), nats.ClientTLSConfig(nil, s.Roots))
 	} else if c.Nodes != nil {
@@ -145,8 +145,8 @@ func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Cli
 	}
 	cl, err := client.Connect(ctx, c.NATS, append(c.Hub.Client(), client.Timeout(page.Timeout), client.NATS(opts...))...)
 	switch {
-	case len(login) == 0 && errors.Is(err, client.ErrLoginFailed):
-		return nil, client.ErrUnauthenticated // the console's certificate is not a login
+	case errors.Is(err, client.ErrLoginFailed): // also without a login, if the console has a certificate
+		return nil, client.ErrUnauthenticated
 	case err == nil && c.NATSCerts != nil:
 		go c.NATSCerts.WatchClient(cl.Conn())
 	}

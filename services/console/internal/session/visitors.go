@@ -84,13 +84,27 @@ func (vs *Visitors) Anyone(ctx context.Context) (*Visitor, error) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	if vs.everyone == nil {
-		c, err := vs.Connect(ctx)
+		c, refused, err := vs.connect(ctx)
 		if err != nil {
 			return nil, err
 		}
-		vs.everyone = newVisitor(c, "")
+		v := newVisitor(c, "")
+		vs.everyone = v
+		context.AfterFunc(refused, func() { vs.Refused(v) })
 	}
 	return vs.everyone, nil
+}
+
+// connect opens a connection. The returned context ends when a server refuses that connection's login at a reconnect. The caller
+// must then close it: the client would retry for ever, and get in again if the same login became valid once more.
+func (vs *Visitors) connect(ctx context.Context, login ...nats.Option) (c *client.Client, refused context.Context, err error) {
+	refused, refuse := context.WithCancel(context.Background())
+	c, err = vs.Connect(ctx, append(login, nats.ReconnectErrHandler(func(_ *nats.Conn, err error) {
+		if errors.Is(err, nats.ErrAuthorization) {
+			refuse()
+		}
+	}))...)
+	return c, refused, err
 }
 
 // Refused records that authentication was enabled, so later visitors must log in.
@@ -103,7 +117,7 @@ func (vs *Visitors) Refused(v *Visitor) {
 	}
 }
 
-// begin begins a session of a user and returns its key.
+// begin begins a session of a user and returns its key. The session ends when the cluster no longer accepts the password.
 func (vs *Visitors) begin(ctx context.Context, user, password string) (string, error) {
 	if vs.Hub.Creds != "" { // the NATS hub would accept the console's own credentials, and ignore the password
 		return "", api.Errorf(api.KindAuthNotEnabled, "the console has its own credentials")
@@ -111,7 +125,7 @@ func (vs *Visitors) begin(ctx context.Context, user, password string) (string, e
 	if user == "" || password == "" { // a hub would log an empty user in as its no_auth_user
 		return "", client.ErrLoginFailed
 	}
-	c, err := vs.Connect(ctx, nats.UserInfo(user, password))
+	c, refused, err := vs.connect(ctx, nats.UserInfo(user, password))
 	if err != nil {
 		return "", err
 	}
@@ -134,6 +148,7 @@ func (vs *Visitors) begin(ctx context.Context, user, password string) (string, e
 		v.leave()
 		return "", errors.New("too many sessions: try again later")
 	}
+	context.AfterFunc(refused, func() { vs.sessions.end(key) })
 	return key, nil
 }
 

@@ -47,3 +47,19 @@ func TestSessionGetsNoFullAccessWhenAuthenticationIsDisabled(t *testing.T) {
 		t.Errorf("the session after authentication was disabled: %v", err)
 	}
 }
+
+func TestRefusedLoginEndsTheSessionAndItsConnection(t *testing.T) {
+	cluster := kvorumtest.Start(t, kvorumtest.User("alice", "secret", "/alice/"))
+	vs := &Visitors{Connect: func(ctx context.Context, login ...nats.Option) (*client.Client, error) {
+		return client.Connect(ctx, cluster.URL(), client.NATS(login...))
+	}}
+	defer vs.Close()
+	ctx, r := waittest.Context(t), httptest.NewRequest(http.MethodGet, "/", nil)
+	r.AddCookie(newCookie(r, must.In(t).Get(vs.begin(ctx, "alice", "secret")), 0))
+	v := must.In(t).Get(vs.Of(ctx, r))
+	must.In(t).Get(cluster.Client().ChangeUsers(ctx, client.SetLogin(&client.Login{Name: "alice", Password: "another"})))
+	waittest.Until(t, "the connection to close", v.Conn().IsClosed)
+	if _, err := vs.Of(ctx, r); !errors.Is(err, client.ErrUnauthenticated) {
+		t.Errorf("the session after its password has changed: %v", err)
+	}
+}
