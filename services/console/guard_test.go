@@ -97,7 +97,7 @@ func TestUsers(t *testing.T) {
 		b.cookie, _, _ = strings.Cut(cookie, ";")
 		b.open(http.StatusOK, "/key?key=%2Fdb%2Fa")
 		b.open(http.StatusForbidden, "/key?key=%2Fother")
-		if page := b.open(http.StatusOK, "/keys"); !strings.Contains(page, `href="/keys?prefix=%2fdb%2f"`) {
+		if page := b.open(http.StatusOK, "/keys"); !strings.Contains(page, `href="/keys?prefix=%2Fdb%2F"`) {
 			t.Errorf("it does not say where to begin:\n%s", page)
 		}
 		stolen := b.cookie

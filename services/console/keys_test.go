@@ -15,11 +15,12 @@ import (
 func TestKeyPageHasNATSCommands(t *testing.T) {
 	s := start(t)
 	b := s.browser()
+	nats := "nats --server '" + s.client.Conn().ConnectedUrl() + "'"
 	for key, want := range map[string]string{
-		"/hosts/example.com":     "nats req --raw 'kv.get.hosts.example%2Ecom' ''\nnats sub 'kvwatch.hosts.example%2Ecom'<",
+		"/hosts/example.com":     nats + " req --raw 'kv.get.hosts.example%2Ecom' ''<",
 		"db.primary":             "<code>~.db%2Eprimary</code>",
-		"/it's":                  `nats sub 'kvwatch.it'\''s'<`,
-		strings.Repeat("/a", 17): ">nats sub 'kvwatch." + strings.Repeat("a.", 16) + "%~'<",
+		"/it's":                  nats + ` sub 'kvwatch.it'\''s'<`,
+		strings.Repeat("/a", 17): ">" + nats + " sub 'kvwatch." + strings.Repeat("a.", 16) + "%~'<",
 	} {
 		s.put(key, "")
 		if page := html.UnescapeString(b.open(http.StatusOK, "/key?key="+url.QueryEscape(key))); !strings.Contains(page, want) {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -32,7 +33,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, client.ErrAuthNotEnabled):
 		s.showLogin(w, r, http.StatusForbidden, "Authentication is disabled. This console is reachable from other machines, so it requires authentication: run kvorum auth enable.")
 	case err != nil:
-		s.showLogin(w, r, http.StatusServiceUnavailable, "The login could not be verified: "+err.Error())
+		s.showLogin(w, r, http.StatusServiceUnavailable, "The login could not be verified: "+cmp.Or(page.Cause(err), "the cluster did not answer in time")+".")
 	default:
 		http.Redirect(w, r, nextOf(r), http.StatusSeeOther)
 	}

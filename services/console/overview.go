@@ -23,6 +23,8 @@ type overview struct {
 	Examined      bool // Fanouts is known
 	Revision      int64
 	Curves        []curve
+	Since         time.Time // when the graphs begin, if they do not fill their width yet
+	LoggedIn      bool
 	Trouble       *page.Error // why the status is unavailable
 }
 
@@ -33,17 +35,24 @@ func (s *server) overviewPage(v *page.Visit) error {
 	}
 	now := samples[len(samples)-1]
 	o := overview{Members: now.Members, Revision: now.Revision, Curves: curves(samples), Exposures: diagnosis.Exposures(now.Statuses)}
+	if len(samples) < health.SamplesMax {
+		o.Since, o.LoggedIn = samples[0].At, v.UserName != ""
+	}
+	show := func() error {
+		v.Members = o.Members // the header must agree with the verdict, although a newer sample may have arrived
+		return v.OK("overview", "Overview", o)
+	}
 	if now.Err != nil {
 		if page.NeedsLogin(now.Err) {
 			return now.Err
 		}
 		o.Mood, o.Verdict, o.Trouble = "bad", "No member is reachable.", page.ErrorOf(now.Err)
-		return v.OK("overview", "Overview", o)
+		return show()
 	}
 	report, ok := v.Sampler.Judge(v.Ctx, now, s.cfg.NATSCerts)
 	if !ok {
-		o.Verdict = "Checking the cluster…"
-		return v.OK("overview", "Overview", o)
+		o.Verdict, o.Members = "Checking the cluster…", v.Sampler.Last().Members
+		return show()
 	}
 	o.Verdict, o.Findings, o.Members = report.Headline(), report.Findings, report.Members
 	o.Fanouts, o.Examined = report.Fanouts, true
@@ -55,7 +64,7 @@ func (s *server) overviewPage(v *page.Visit) error {
 	default:
 		o.Mood = "bad"
 	}
-	return v.OK("overview", "Overview", o)
+	return show()
 }
 
 // curve is a graph of a number over time.

@@ -219,6 +219,14 @@ func (b *tab) lacks(parts ...string) {
 	}
 }
 
+// succeeded checks that the page has no error.
+func (b *tab) succeeded() {
+	b.t.Helper()
+	if eval[bool](b, `!!document.querySelector("main [role=alert], main .verdict")`) {
+		b.t.Errorf("%s has failed:\n%.3000s", eval[string](b, `location.href`), b.text())
+	}
+}
+
 // eval evaluates an expression in the page.
 func eval[T any](b *tab, expression string) T {
 	b.t.Helper()

@@ -211,8 +211,14 @@ func deadLeader(t *testing.T, b *tab, c *harness.Cluster) {
 	b.goTo("/")
 	b.until("a healthy cluster", shows("Healthy: every member is ready"))
 	leader := c.Nodes[c.Leader()]
+	eval[bool](b, `new MutationObserver(() => {
+		window.disagreed ||= document.querySelector(".verdict.good") !== null && document.querySelector(".members .silent") !== null;
+	}).observe(document.body, { childList: true, subtree: true }), true`)
 	leader.Kill()
 	b.until("the news", shows("Degraded: "+leader.Name+" does not answer"))
+	if eval[bool](b, `!!window.disagreed`) {
+		t.Error("the header has shown a failed member beside a healthy verdict")
+	}
 	b.goTo("/live?prefix=%2Fnews%2F")
 	b.until("the page of changes", shows("No recent changes"))
 	next := c.Nodes[c.Leader()]

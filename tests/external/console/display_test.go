@@ -61,7 +61,7 @@ func times(t *testing.T, b *tab, s store) {
 	b.goTo("/undo?key=/timed")
 	b.fill("to", want)
 	b.press("button[value=preview]")
-	b.lacks("Invalid request")
+	b.succeeded()
 }
 
 // note is shown in full beside a long value, also in a narrow window.

@@ -2,7 +2,9 @@ package console
 
 import (
 	"fmt"
+	"hash/crc32"
 	"net/url"
+	"slices"
 	"testing"
 	"time"
 
@@ -70,60 +72,78 @@ type use struct {
 	fields []string
 }
 
-// uses creates a target for every page that needs one. No form's action affects the target of another form.
-func uses(t *testing.T, c *harness.Cluster) map[string]use {
-	s, ctx := store{t, c.Client()}, t.Context()
-	s.put("/purged", "1") // first, so that its compaction leaves the other histories
-	s.put("/purged", "2")
-	restored, reverted := s.put("/restored", "1"), s.put("/reverted", "1")
-	for _, key := range []string{"/restored", "/reverted", "/edited", "/deleted"} {
-		s.put(key, "2")
+// query encodes pairs of names and values.
+func query(pairs ...string) string {
+	values := url.Values{}
+	for pair := range slices.Chunk(pairs, 2) {
+		values.Set(pair[0], pair[1])
 	}
-	_, lease := s.lease()
-	s.bucket("deleted-bucket", &kvpb.BucketSettings{})
-	must.OK(t, s.Retain(ctx, "/removed/", 2, 0))
-	must.In(t).Get(s.SetQuota(ctx, "/removed/", client.QuotaAmounts{Keys: 1}))
+	return values.Encode()
+}
+
+// uses creates a target for every page that needs one. No form's action affects the target of another form. The keys are in a
+// folder that has inKey in its name. Users, roles and whatever is typed into a field have inText in theirs.
+func uses(t *testing.T, c *harness.Cluster, inKey, inText string) map[string]use {
+	s, ctx, in := store{t, c.Client()}, t.Context(), "/uses"+inKey+"/"
+	s.put(in+"purged", "1") // first, so that its compaction leaves the other histories
+	s.put(in+"purged", "2")
+	restored, reverted := s.put(in+"restored", "1"), s.put(in+"reverted", "1")
+	for _, key := range []string{"restored", "reverted", "edited", "deleted"} {
+		s.put(in+key, "2")
+	}
+	id, lease := s.lease()
+	s.put(in+"leased", "", client.WithLease(id))
+	bucket := fmt.Sprint(crc32.ChecksumIEEE([]byte(inText)))
+	s.bucket("deleted-"+bucket, &kvpb.BucketSettings{})
+	must.OK(t, s.Retain(ctx, in+"removed/", 2, 0))
+	must.In(t).Get(s.SetQuota(ctx, in+"removed/", client.QuotaAmounts{Keys: 1}))
 	changes := []*client.AuthChange{
-		client.AddRole("granted"), client.AddRole("deleted"), client.AddRole("revoked"), client.GrantSpan("revoked", client.MayRead, client.Key("k")),
+		client.AddRole("granted" + inText), client.AddRole("deleted" + inText), client.AddRole("revoked" + inText),
+		client.GrantSpan("revoked"+inText, client.MayRead, client.Key(in+"k")),
 	}
 	for _, user := range []string{"promoted", "limited", "renewed", "deleted"} {
-		changes = append(changes, client.AddUser(&client.Login{Name: user}))
+		changes = append(changes, client.AddUser(&client.Login{Name: user + inText}))
 	}
 	must.In(t).Get(s.ChangeUsers(ctx, changes...))
-	t.Cleanup(must.In(t).Get(nats.Connect(c.URLs[0], nats.Name("closed"), nats.NoReconnect(), nats.Timeout(patience))).Close)
+	t.Cleanup(must.In(t).Get(nats.Connect(c.URLs[0], nats.Name("closed"+inText), nats.NoReconnect(), nats.Timeout(patience))).Close)
 	var connection string
 	waittest.Until(t, "the connection in the list of clients", func() bool {
 		for _, one := range must.In(t).Get(s.Clients(ctx, &kvpb.ClientsRequest{Limit: 100})).GetConnections() {
-			if one.GetName() == "closed" {
+			if one.GetName() == "closed"+inText {
 				connection = one.GetId()
 			}
 		}
 		return connection != ""
 	})
+	added := "added" + inText
 	return map[string]use{
-		"/key":           {query: "key=/edited"},
-		"/edit":          {"key=/edited", []string{"value", "3"}},
-		"/delete":        {query: "key=/deleted"},
-		"/history":       {query: fmt.Sprint("key=/restored&revision=", restored)},
-		"/undo":          {query: fmt.Sprint("key=/reverted&revision=", reverted)},
-		"/purge":         {"key=/purged", []string{"compact", "on"}},
-		"/release":       {query: "key=" + s.contend("/released", "holder")},
+		"/keys":          {query: query("prefix", in)},
+		"/locks":         {query: query("prefix", in)},
+		"/live":          {query: query("prefix", in)},
+		"/roles":         {query: query("role", "revoked"+inText)},
+		"/key":           {query: query("key", in+"edited")},
+		"/edit":          {query("key", in+"edited"), []string{"value", "3"}},
+		"/delete":        {query: query("key", in+"deleted")},
+		"/history":       {query: query("key", in+"restored", "revision", fmt.Sprint(restored))},
+		"/undo":          {query: query("key", in+"reverted", "revision", fmt.Sprint(reverted))},
+		"/purge":         {query("key", in+"purged"), []string{"compact", "on"}},
+		"/release":       {query: query("key", s.contend(in+"released", "holder"))},
 		"/revoke-lease":  {query: "id=" + lease},
-		"/add-user":      {"", []string{"name", "added", "no-password", "on"}},
-		"/set-roles":     {"user=promoted", []string{"roles", "on"}},
-		"/set-login":     {"user=renewed", []string{"no-password", "", "password", "new", "repeated", "new"}},
-		"/set-limits":    {"user=limited", []string{"rate", "5"}},
-		"/delete-user":   {query: "user=deleted"},
-		"/close":         {query: "id=" + url.QueryEscape(connection)},
-		"/add-role":      {"", []string{"name", "added"}},
-		"/grant":         {"role=granted", []string{"key", "/app/"}},
-		"/revoke-access": {query: "role=revoked&key=k"},
-		"/delete-role":   {query: "role=deleted"},
-		"/set-bucket":    {"", []string{"name", "added"}},
-		"/delete-bucket": {query: "name=deleted-bucket"},
-		"/set-rule":      {"", []string{"prefix", "/added/", "versions", "2"}},
-		"/remove-rule":   {query: "prefix=/removed/"},
-		"/set-quota":     {"", []string{"prefix", "/added/", "keys", "2"}},
-		"/remove-quota":  {query: "prefix=/removed/"},
+		"/add-user":      {"", []string{"name", added, "no-password", "on"}},
+		"/set-roles":     {query("user", "promoted"+inText), []string{"roles", "on"}},
+		"/set-login":     {query("user", "renewed"+inText), []string{"no-password", "", "password", "new", "repeated", "new"}},
+		"/set-limits":    {query("user", "limited"+inText), []string{"rate", "5"}},
+		"/delete-user":   {query: query("user", "deleted"+inText)},
+		"/close":         {query: query("id", connection)},
+		"/add-role":      {"", []string{"name", added}},
+		"/grant":         {query("role", "granted"+inText), []string{"key", "/" + added + "/"}},
+		"/revoke-access": {query: query("role", "revoked"+inText, "key", in+"k")},
+		"/delete-role":   {query: query("role", "deleted"+inText)},
+		"/set-bucket":    {"", []string{"name", "added-" + bucket}},
+		"/delete-bucket": {query: "name=deleted-" + bucket},
+		"/set-rule":      {"", []string{"prefix", "/" + added + "/", "versions", "2"}},
+		"/remove-rule":   {query: query("prefix", in+"removed/")},
+		"/set-quota":     {"", []string{"prefix", "/" + added + "/", "keys", "2"}},
+		"/remove-quota":  {query: query("prefix", in+"removed/")},
 	}
 }

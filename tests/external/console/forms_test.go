@@ -19,18 +19,23 @@ import (
 
 // TestForms has one node and one browser for all. Each part can also run alone.
 func TestForms(t *testing.T) {
-	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, NatsKV: true})
 	b, cl := open(t, c), c.Client()
 	t.Run("every form twice", func(t *testing.T) { everyFormTwice(t, b.of(t), c) })
+	t.Run("awkward names", func(t *testing.T) { awkwardNames(t, b.of(t), c) })
 	for _, part := range []struct {
 		name string
 		run  func(*testing.T, *tab, store)
 	}{
 		{"large undo", largeUndo}, {"busy targets", busyTargets}, {"draft", draft}, {"existing prefix", existingPrefix},
 		{"editor's warnings", editorWarnings}, {"lock among keys", lockAmongKeys}, {"focus", focus}, {"times", times}, {"note", note}, {"role root", roleRoot},
+		{"changes of awkward folders", changesOfAwkwardFolders}, {"final line break", finalLineBreak}, {"shown time", shownTime}, {"busy revert", busyRevert}, {"busy key", busyKey},
+		{"interrupted undo", interruptedUndo}, {"taken name", takenName}, {"draft of a deleted key", draftOfDeletedKey}, {"field errors", fieldErrors},
+		{"commands", commands}, {"long list of changes", longListOfChanges}, {"request rates", requestRates}, {"many leases", manyLeases},
 	} {
 		t.Run(part.name, func(t *testing.T) { part.run(t, b.of(t), store{t, cl}) })
 	}
+	t.Run("no fan-out", func(t *testing.T) { noFanout(t, b.of(t), c) })
 }
 
 const (
@@ -50,7 +55,7 @@ const (
 
 // everyFormTwice submits each form twice at once, and then with a double click. All get the answer of one successful action.
 func everyFormTwice(t *testing.T, b *tab, c *harness.Cluster) {
-	s, uses := store{t, c.Client()}, uses(t, c)
+	s, uses := store{t, c.Client()}, uses(t, c, "", "")
 	_, paths := console.Paths()
 	for _, path := range paths {
 		t.Run(path[1:], func(t *testing.T) {
@@ -69,9 +74,7 @@ func everyFormTwice(t *testing.T, b *tab, c *harness.Cluster) {
 				t.Fatalf("the answers differ:\n%.2000s\n%.2000s", answers[0], answers[1])
 			}
 			b.pressTwice(confirm)
-			if eval[bool](b, `!!document.querySelector("main [role=alert], main .verdict")`) {
-				t.Errorf("it has failed:\n%s", b.text())
-			}
+			b.succeeded()
 			if _, after := s.count("/"); after > before+1 {
 				t.Errorf("it has written %d revisions", after-before)
 			}
@@ -119,9 +122,7 @@ func busyTargets(t *testing.T, b *tab, s store) {
 		}
 		write()
 		b.press("button[value=force]")
-		if eval[bool](b, `!!document.querySelector("main [role=alert], main .verdict")`) {
-			t.Errorf("%s has failed:\n%s", target, b.text())
-		}
+		b.succeeded()
 	}
 	for _, key := range []string{"/busy", "/busy-folder/k", "/busy-bucket/k", "/attached/3"} {
 		waittest.Until(t, key+" to be deleted", func() bool { return errors.Is(must.Err(s.Get(t.Context(), key)), client.ErrNotFound) })

@@ -4,6 +4,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/services/console"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -15,7 +17,7 @@ const admitsOutage = `(!document.getElementById("lost").hidden || !!document.que
 // TestOutage keeps every page open while the cluster loses its quorum and recovers.
 func TestOutage(t *testing.T) {
 	c := harness.Start(t, harness.Options{Fanouts: 1})
-	b, uses := open(t, c), uses(t, c)
+	b, uses := open(t, c), uses(t, c, "", "")
 	paths, _ := console.Paths()
 	tabs := map[string]*tab{}
 	for _, path := range paths {
@@ -37,8 +39,12 @@ func TestOutage(t *testing.T) {
 		one.until(path+" to admit the outage", admitsOutage)
 	}
 	overview.until("the bad news", "!"+shows("Healthy"))
-	b.goTo("/live?prefix=/after/")
+	b.goTo("/live?prefix=/uses/after/")
 	b.has("This page retries automatically")
+	search := tabs["/keys"].front()
+	search.do(chromedp.SendKeys("#text", "restored"))
+	search.until("the search to fail", `!!document.querySelector("#found .verdict")`)
+	search.lacks("context deadline")
 
 	for _, node := range c.Nodes[:2] {
 		node.Signal(syscall.SIGCONT)
@@ -47,8 +53,9 @@ func TestOutage(t *testing.T) {
 		one.until(path+" to recover", "!"+admitsOutage+" && "+shows("as of "))
 	}
 	must.Equal(t, eval[string](tabs["/edit"], `document.querySelector("textarea").value`), "typed before the outage")
+	search.until("the result of the search", shows("1 match in"))
 	b.until("the page that replaces the error", shows("No recent changes"))
-	c.AwaitPut("a write after the outage", c.Client(), "/after/k", []byte("it goes on"))
+	c.AwaitPut("a write after the outage", c.Client(), "/uses/after/k", []byte("it goes on"))
 	for _, changes := range []*tab{b, tabs["/live"]} {
 		changes.until("the change", shows("it goes on"))
 	}

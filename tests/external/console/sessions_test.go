@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -26,6 +27,8 @@ func TestSessions(t *testing.T) {
 	b := open(t, c, flags...)
 	t.Run("reader", func(t *testing.T) { reader(t, b.of(t), store{t, s.Client}) })
 	t.Run("two tabs", func(t *testing.T) { twoTabs(t, b.of(t)) })
+	t.Run("shared lease", func(t *testing.T) { sharedLease(t, b.of(t), store{t, s.Client}) })
+	t.Run("deleted user", func(t *testing.T) { deletedUser(t, b.of(t), store{t, s.Client}, c.Nodes[0]) })
 	t.Run("two consoles", func(t *testing.T) {
 		first, second := b.of(t), b.of(t).another()
 		second.console, _ = serve(t, c, flags...)
@@ -62,6 +65,38 @@ func reader(t *testing.T, b *tab, s store) {
 	b.goTo("/key?key=/app/level")
 	s.put("/app/level", "highest")
 	b.until("the new value", shows("highest"))
+}
+
+// sharedLease offers Revoke only for a lease whose keys the user may all write, including those that the page does not show.
+func sharedLease(t *testing.T, b *tab, s store) {
+	must.In(t).Get(s.ChangeUsers(t.Context(), append([]*client.AuthChange{client.AddRole("own"), client.GrantSpan("own", client.MayReadWrite, client.Prefix("/own/"))},
+		harness.User("bob", "builder", "own")...)...))
+	own, ownName := s.lease()
+	shared, _ := s.lease()
+	s.put("/own/a", "", client.WithLease(own))
+	s.put("/own/b", "", client.WithLease(shared))
+	s.put("/theirs", "", client.WithLease(shared))
+	b.goTo("/login?next=/locks")
+	b.logIn("bob", "builder")
+	b.has("/own/a", "/own/b")
+	must.Equal(t, eval[string](b, `[...document.querySelectorAll("[href^='/revoke-lease']")].map(a => a.search).join()`), "?id="+ownName)
+	b.goTo("/")
+	b.has("when you logged in")
+}
+
+// deletedUser has no page open while its user is deleted, and created again with the same password.
+func deletedUser(t *testing.T, b *tab, s store, node *harness.Process) {
+	must.In(t).Get(s.ChangeUsers(t.Context(), harness.User("carol", "the same", "reader")...))
+	b.goTo("/login?next=/users")
+	b.logIn("carol", "the same")
+	b.do(chromedp.Navigate("about:blank"))
+	must.In(t).Get(s.ChangeUsers(t.Context(), client.DeleteUser("carol")))
+	node.AwaitLog(`User \"carol\"`)
+	must.In(t).Get(s.ChangeUsers(t.Context(), harness.User("carol", "the same", "reader")...))
+	waittest.Until(t, "the end of the session", func() bool {
+		b.goTo("/users")
+		return eval[bool](b, shows("Log in to the cluster"))
+	})
 }
 
 // twoTabs logs in twice, and out once. That ends both sessions.

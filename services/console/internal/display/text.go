@@ -83,6 +83,10 @@ func Thousands(s string) string {
 	return s
 }
 
+// Spaced replaces the thin spaces of Count and Size with ordinary ones, for a text that also has users' input. Parts would escape
+// them there.
+func Spaced(s string) string { return strings.ReplaceAll(s, "\u2009", " ") }
+
 // Size formats a number of bytes with a binary unit.
 func Size[N int | int64 | uint64](n N) string {
 	if n < 1024 {

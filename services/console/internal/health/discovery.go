@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/ops"
 )
 
 // discoveryPatience bounds the wait for the replies of NATS service discovery.
@@ -61,13 +62,19 @@ func (p *Sampler) served(ctx context.Context, nodes int) map[string]RequestTotal
 	for stats := range discover[nodeStats](ctx, p.c, "$SRV.STATS.kvorum-node") {
 		var s RequestTotals
 		for _, e := range stats.Endpoints {
-			switch e.Name {
-			case "get", "list", "range":
-				s.Reads += e.Requests
-			case "put", "delete", "delete-range", "txn":
+			i := slices.IndexFunc(ops.All, func(op ops.Op) bool { return op.Name == e.Name })
+			if i < 0 {
+				continue
+			}
+			switch op := ops.All[i]; {
+			case op.Has(ops.Write):
 				s.Writes += e.Requests - e.Errors
-				s.Tries += e.Requests
-				s.TryTimes += e.Time
+				if !op.Has(ops.Waits) { // the wait for a lock is not latency
+					s.Tries += e.Requests
+					s.TryTimes += e.Time
+				}
+			case isRead(op):
+				s.Reads += e.Requests
 			}
 		}
 		all[stats.ID] = s
@@ -76,6 +83,12 @@ func (p *Sampler) served(ctx context.Context, nodes int) map[string]RequestTotal
 		}
 	}
 	return all
+}
+
+// isRead reports whether an operation that does not write counts as a read. Those that keep the cluster and its clients running do
+// not, such as status requests, renewals and long polls for events. Neither do batches, whose parts are counted.
+func isRead(op ops.Op) bool {
+	return !op.Has(ops.Separate|ops.Reserved) && (!op.Has(ops.Waits) || op.Has(ops.Quick))
 }
 
 // Fanout is a fan-out's reply to a ping.

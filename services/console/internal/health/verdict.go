@@ -32,7 +32,11 @@ type examiner struct {
 
 // holds reports whether the last report is younger than age, and no member has failed or recovered since.
 func (x *examiner) holds(members []Member, age time.Duration) bool {
-	return time.Since(x.at) < age && slices.EqualFunc(x.basis, members, func(a, b Member) bool {
+	return time.Since(x.at) < age && sameHealth(x.basis, members)
+}
+
+func sameHealth(before, after []Member) bool {
+	return slices.EqualFunc(before, after, func(a, b Member) bool {
 		return a.Name == b.Name && a.Answers == b.Answers && a.Ready == b.Ready
 	})
 }
@@ -70,7 +74,7 @@ func (x *examiner) get(ctx context.Context, members []Member, examine func() Rep
 func (p *Sampler) Judge(ctx context.Context, now Sample, own *certs.Source) (Report, bool) {
 	ctx, cancel := context.WithTimeout(ctx, verdictWait)
 	defer cancel()
-	return p.examiner.get(ctx, now.Members, func() Report {
+	report, ok := p.examiner.get(ctx, now.Members, func() Report {
 		ctx := context.WithoutCancel(ctx) // the probes have their own deadlines
 		fanouts := make(chan []Fanout, 1)
 		go func() { fanouts <- findFanouts(ctx, p.c) }()
@@ -82,4 +86,5 @@ func (p *Sampler) Judge(ctx context.Context, now Sample, own *certs.Source) (Rep
 		}
 		return Report{Verdict: diagnosis.Judge(e), Statuses: e.Members, Members: membersOf(e.Members), Fanouts: <-fanouts}
 	})
+	return report, ok && sameHealth(now.Members, p.Last().Members) // a member may have failed during the wait
 }

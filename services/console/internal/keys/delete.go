@@ -93,7 +93,7 @@ func (d *deletion) delete(v *page.Visit, store string, revision int64, force boo
 	v.Acting()
 	r, err := txn.Then(client.DeleteRange(d.span())).Commit(v.Ctx)
 	if errors.Is(err, client.ErrTooLarge) {
-		return 0, &page.Error{Status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
+		return 0, &page.Error{Status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: page.Cause(err),
 			Text: "Delete one subfolder at a time, or use kvorum del --prefix --parts."}
 	}
 	if err != nil || !r.Succeeded {
@@ -111,7 +111,7 @@ func (d *deletion) nextPage(revision int64) string {
 	if d.Key == "" {
 		what = "deleted-prefix"
 	}
-	return page.Href("/keys", "prefix", parent(d.Key+d.Prefix), what, d.Key+d.Prefix, "before", strconv.FormatInt(revision-1, 10))
+	return page.Href("/keys", "prefix", parent(d.Key+d.Prefix), what, d.Key+d.Prefix, "before", revision-1)
 }
 
 // deleted is a key or folder that was deleted, with the page that previews its undo.

@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/internal/input/syntax"
@@ -22,6 +20,7 @@ type edit struct {
 	Prefix   string // the folder of a new key
 	Name     string // the rest of a new key, after Prefix
 	Key      string
+	New      bool  // the visitor names the key
 	Revision int64 // the mod revision that the edit is based on; 0 for a new key
 	Value    []byte
 	Hex      bool   // the value is typed as hex digits
@@ -33,11 +32,14 @@ type edit struct {
 	Reviewed string // the result of edit.sum for the last preview
 	ID       string // the message id of the save, so that a repeat writes only once
 
+	force bool // the save overwrites whatever the key has by then
+
 	Diff     *display.Comparison // what saving would change
 	Theirs   *display.Comparison // what somebody else has changed meanwhile
 	Conflict bool
 	Exists   bool // the name of a new key is taken
 	Gone     bool // somebody else has deleted the key
+	Missing  bool // the key did not exist when the editor was opened
 	Unsaved  bool // there is something to save
 	Wrong    string
 	Invalid  bool   // Wrong is a syntax error in the value, which can be saved anyway
@@ -48,8 +50,17 @@ type edit struct {
 	JSON     bool   // the value is JSON, so it can be formatted
 }
 
+func editOf(v *page.Visit) *edit {
+	return &edit{Prefix: v.Query("prefix"), Key: v.Query("key"), New: v.Query("key") == ""}
+}
+
+// saves reports whether the submitted form asks to write the key.
+func saves(v *page.Visit) bool {
+	return v.R.PostForm.Get("do") == "save" || v.R.PostForm.Get("do") == "force"
+}
+
 func EditPage(v *page.Visit) error {
-	e := &edit{Prefix: v.Query("prefix"), Key: v.Query("key")}
+	e := editOf(v)
 	if v.R.Method == http.MethodGet {
 		return e.begin(v)
 	}
@@ -69,7 +80,8 @@ func EditPage(v *page.Visit) error {
 		}
 		return v.OK("edit", "Edit", e)
 	}
-	if v.R.PostForm.Get("do") == "save" && e.Reviewed == e.sum() {
+	if saves(v) && e.Reviewed == e.sum() {
+		e.force = v.R.PostForm.Get("do") == "force"
 		err := e.save(v)
 		if !errors.Is(err, client.ErrCompareFailed) {
 			return err
@@ -78,27 +90,26 @@ func EditPage(v *page.Visit) error {
 	return e.review(v)
 }
 
-// Stem returns the part of a new key that precedes Name. For a key that was deleted during the edit, it is the whole key.
-func (e *edit) Stem() string { return cmp.Or(strings.TrimSuffix(e.Key, e.Name), e.Prefix) }
-
 // KeepEdit shows the form of a failed edit again, with the visitor's input, so that the input is not lost.
 func KeepEdit(v *page.Visit, t *page.Error) bool {
-	e := &edit{Prefix: v.Query("prefix"), Key: v.Query("key")}
+	e := editOf(v)
 	if v.Site.ReadOnly || v.R.ParseForm() != nil || !v.R.PostForm.Has("value") {
 		return false
 	}
 	t.Uncertain = false // a repeated save writes only once
 	valid := e.read(v.R.PostForm) == ""
-	e.Wrong, e.Again = t.Sentence(), valid && v.R.PostForm.Get("do") == "save" && (!t.Lasts || t.Status == http.StatusUnauthorized)
+	e.Wrong, e.Again = t.Sentence(), valid && saves(v) && (!t.Lasts || t.Status == http.StatusUnauthorized)
 	v.Show(t.Status, "edit", "Edit", e)
 	return true
 }
 
-// begin shows the form with the key's current value.
+// begin shows the form with the key's current value. It also shows the form for a key that does not exist, because the browser may
+// have a draft from before the key was deleted.
 func (e *edit) begin(v *page.Visit) error {
 	if e.Key != "" {
 		kv, err := v.Get(v.Ctx, e.Key)
-		if err != nil {
+		e.Missing = errors.Is(err, client.ErrNotFound)
+		if err != nil && !e.Missing {
 			return err
 		}
 		r, err := v.Rights()
@@ -110,6 +121,10 @@ func (e *edit) begin(v *page.Visit) error {
 		}
 		e.take(kv)
 		e.setValue(kv.Value)
+	}
+	if e.Missing {
+		v.Show(http.StatusNotFound, "edit", "Edit", e)
+		return nil
 	}
 	return v.OK("edit", "Edit", e)
 }
@@ -124,6 +139,9 @@ func (e *edit) review(v *page.Visit) error {
 		before = display.Content(kv)
 	case !errors.Is(err, client.ErrNotFound):
 		return err
+	}
+	if e.New { // the form may have the revision and lease of a key whose name the visitor has tried before
+		e.Revision, e.Lease = 0, 0
 	}
 	status, leased := http.StatusOK, e.Lease
 	if kv.ModRevision != e.Revision {
@@ -148,7 +166,7 @@ func (e *edit) review(v *page.Visit) error {
 	e.Wrong = display.InvalidValue(syntax.CheckEdit(e.Key, before, e.Value))
 	e.Invalid = e.Wrong != ""
 	if before == nil {
-		e.Warning = cmp.Or(e.joinWarning(), userinput.KeyWarning(e.Key))
+		e.Warning = cmp.Or(e.nameWarning(), userinput.KeyWarning(e.Key))
 	}
 	if e.Bucket, err = bucketNote(v, e.Key, len(e.Value), e.Lease != 0 || ttl != 0); err != nil {
 		return err
@@ -178,7 +196,7 @@ func (e *edit) theirs(v *page.Visit, now []byte) (*display.Comparison, error) {
 func (e *edit) save(v *page.Visit) error {
 	err := e.write(v)
 	if err == nil {
-		http.Redirect(v.W, v.R, "/key?key="+url.QueryEscape(e.Key), http.StatusSeeOther)
+		http.Redirect(v.W, v.R, page.Href("/key", "key", e.Key), http.StatusSeeOther)
 	}
 	return err
 }
@@ -186,7 +204,10 @@ func (e *edit) save(v *page.Visit) error {
 // write puts the key's new value. A put also replaces the lease or time to live, so write sets those again.
 func (e *edit) write(v *page.Visit) error {
 	ttl, _ := moment.ParseDuration(e.TTL) // edit.read has validated e.TTL
-	opts := []client.WriteOption{client.IfRevision(e.Revision), client.MsgID(e.ID)}
+	opts := []client.WriteOption{client.MsgID(e.ID)}
+	if !e.force {
+		opts = append(opts, client.IfRevision(e.Revision))
+	}
 	if e.Lease != 0 {
 		opts = append(opts, client.WithLease(e.Lease))
 	} else {

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
+	"github.com/kvorum/kvorum/services/console/internal/page"
 )
 
 // take bases the edit on a version of the key: it copies that version's mod revision, lease and time to live.
@@ -43,7 +44,7 @@ func hexField(value []byte) string {
 func (e *edit) read(form url.Values) (wrong string) {
 	var err error
 	e.Name = form.Get("name")
-	if e.Key == "" {
+	if e.New {
 		e.Key = e.Prefix + e.Name
 	}
 	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Get("hex") != "", form.Get("crlf") != "", strings.TrimSpace(form.Get("ttl"))
@@ -57,20 +58,23 @@ func (e *edit) read(form url.Values) (wrong string) {
 		return "The form is missing the key's lease: reload the page."
 	}
 	if e.Key == "" {
-		return "The key needs a name."
+		return "Name: the key needs a name."
+	}
+	if len(e.Key) > api.MaxKeyBytes {
+		return fmt.Sprintf("Name: the key has %d bytes, more than %d.", len(e.Key), api.MaxKeyBytes)
 	}
 	if err := api.CheckNote(e.Note); err != nil {
-		return fmt.Sprintf("Invalid note: %v.", err)
+		return "Note: " + page.Cause(err) + "."
 	}
 	if e.TTL != "" {
-		if _, err := moment.ParseDuration(e.TTL); err != nil {
-			return fmt.Sprintf("Invalid time to live %q: use a duration such as 90s, 10m or 1h30m.", e.TTL)
+		if ttl, err := moment.ParseDuration(e.TTL); err != nil || !page.IsTTL(ttl) {
+			return "Time to live: " + page.TTLAdvice + "."
 		}
 	}
 	switch {
 	case e.Hex:
 		if e.Value, err = hex.DecodeString(strings.Join(strings.Fields(e.Field), "")); err != nil {
-			return fmt.Sprintf("Invalid hex value: %v.", err)
+			return "Value: enter two hex digits for each byte, such as 0a ff."
 		}
 	case e.CRLF:
 		e.Value = []byte(strings.ReplaceAll(e.Field, "\n", "\r\n"))

@@ -12,12 +12,15 @@ import (
 	"github.com/kvorum/kvorum/services/console/internal/page"
 )
 
-// joinWarning warns if the name of a new key repeats the slash with which its folder ends.
-func (e *edit) joinWarning() string {
-	if !strings.HasSuffix(e.Prefix, "/") || !strings.HasPrefix(e.Name, "/") {
-		return ""
+// nameWarning warns if the name of a new key in a folder is empty, or repeats the slash with which the folder ends.
+func (e *edit) nameWarning() string {
+	switch inFolder := strings.HasSuffix(e.Prefix, "/"); {
+	case inFolder && e.Name == "":
+		return fmt.Sprintf("the name is empty, so the key is %q, like its folder", e.Key)
+	case inFolder && strings.HasPrefix(e.Name, "/"):
+		return fmt.Sprintf("the key %q has two slashes in a row, because the name is added to %q", e.Key, e.Prefix)
 	}
-	return fmt.Sprintf("the key %q has two slashes in a row, because the name is added to %q", e.Key, e.Prefix)
+	return ""
 }
 
 // bucketNote says which settings of a key's bucket a save would ignore, or returns "". They apply only to the KeyValue API.

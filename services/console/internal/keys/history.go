@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"net/url"
 	"strconv"
 
 	"github.com/kvorum/kvorum/libs/client"
@@ -18,7 +17,8 @@ type historyView struct {
 	Key     string
 	Name    string
 	Crumbs  []page.Crumb
-	Paged   bool // the list does not begin with the newest version
+	Paged   bool   // the list does not begin with the newest version
+	From    string // if Paged, the revision at which it begins
 	Current int64
 	// Ephemeral says that the key or the chosen version has a lease or TTL, so a restore needs confirmation.
 	Ephemeral bool
@@ -61,7 +61,7 @@ func HistoryPage(v *page.Visit) error {
 	}
 	from := now.Revision
 	if n, err := strconv.ParseInt(v.Query("from"), 10, 64); err == nil && n > 0 && n < from {
-		from, view.Paged = n, true
+		from, view.Paged, view.From = n, true, v.Query("from")
 	}
 	if view.keyHistory, err = storedPast(v.Ctx, v.Client, view.Key, from); err != nil {
 		return err
@@ -96,13 +96,15 @@ func (view *historyView) choose(v *page.Visit, of int64, current version) (err e
 	return nil
 }
 
-// putBack restores an earlier value of a key. It returns false if the key has changed since the page was shown.
+// putBack restores an earlier value of a key. It returns false if the key has changed since the page was shown, unless the visitor
+// has chosen to continue regardless.
 func putBack(v *page.Visit, current version) (done bool, err error) {
 	revision, err := strconv.ParseInt(v.Query("revision"), 10, 64)
 	if err != nil || revision < 1 || revision == math.MaxInt64 {
 		return false, page.BadRequest("The URL is missing a revision.")
 	}
-	if v.R.PostFormValue("current") != strconv.FormatInt(current.ModRevision, 10) {
+	force := v.R.PostFormValue("do") == "force"
+	if !force && v.R.PostFormValue("current") != strconv.FormatInt(current.ModRevision, 10) {
 		return false, nil
 	}
 	old, _, err := storedChange(v.Ctx, v.Client, v.Query("key"), revision)
@@ -117,7 +119,7 @@ func putBack(v *page.Visit, current version) (done bool, err error) {
 	if !current.Ephemeral() { // keep the old lease or TTL, so that an ephemeral version does not become permanent
 		current.Lease, current.TTL = old.Lease, old.TTL
 	}
-	e := edit{Key: old.Key, Value: old.Value, ID: v.R.PostFormValue("id")}
+	e := edit{Key: old.Key, Value: old.Value, ID: v.R.PostFormValue("id"), force: force}
 	e.take(current.KeyValue)
 	err = e.write(v)
 	if errors.Is(err, client.ErrCompareFailed) {
@@ -127,7 +129,7 @@ func putBack(v *page.Visit, current version) (done bool, err error) {
 		return false, errLeaseEnded
 	}
 	if err == nil {
-		http.Redirect(v.W, v.R, "/history?key="+url.QueryEscape(old.Key), http.StatusSeeOther)
+		http.Redirect(v.W, v.R, page.Href("/history", "key", old.Key), http.StatusSeeOther)
 	}
 	return err == nil, err
 }

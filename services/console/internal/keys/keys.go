@@ -27,9 +27,9 @@ func nameOf(key string) string {
 type keysView struct {
 	*listing
 	Crumbs  []page.Crumb
-	Typed   string // the text in the search field
-	Paged   bool   // this is not the first page
-	Denied  bool   // the user may read only Spans
+	Field   page.PrefixField
+	Paged   bool // this is not the first page
+	Denied  bool // the user may read only Spans
 	Spans   []readable
 	May     *page.Rights
 	Deleted *deleted // what the visitor has just deleted
@@ -37,21 +37,21 @@ type keysView struct {
 	Contains string
 	Values   bool // the search includes values
 	Found    *found
+	Continue string // the address at which an unfinished search continues
 }
 
 func ListPage(v *page.Visit) error {
-	prefix, from := v.Query("prefix"), v.Query("from")
+	prefix, field := v.Prefix()
+	from := v.Query("from")
 	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: page.Crumbs(prefix), Paged: from != "", Values: v.Query("values") != ""}
-	view.Contains = v.Query("text")
-	if display.IsText([]byte(prefix)) {
-		view.Typed = prefix
-	}
+	view.Contains, view.Field = v.Query("text"), field
 	view.Deleted = justDeleted(v)
 	if view.Contains != "" {
 		var err error
 		if view.Found, err = search(v, page.NewScan(view.Values), prefix, from, view.Contains); err != nil {
 			return err
 		}
+		view.Continue = v.Here("from", view.Found.Next)
 		return v.OK("keys", "Search", view)
 	}
 	var err error
@@ -113,18 +113,26 @@ type keyView struct {
 // natsView says how a stock NATS client reaches a key.
 type natsView struct {
 	Subject  string // empty if the key does not fit into a subject
-	Commands string
+	Commands []string
+	TLS      bool
 }
 
-func natsViewOf(c *client.Client, key string) natsView {
-	quoted := func(s string) string { return "'" + strings.ReplaceAll(c.Subject(s), "'", `'\''`) + "'" }
-	events, _ := subject.Event([]byte(key))
-	subscribe := "nats sub " + quoted(api.SubjectWatch+events)
-	tokens, err := subject.Encode([]byte(key))
-	if err != nil {
-		return natsView{Commands: subscribe}
+func natsViewOf(v *page.Visit, key string) natsView {
+	quoted := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+	nats := "nats"
+	if server := v.Conn().ConnectedUrlRedacted(); server != "" {
+		nats += " --server " + quoted(server)
 	}
-	return natsView{Subject: tokens, Commands: "nats req --raw " + quoted(api.SubjectGet+tokens) + " ''\n" + subscribe}
+	if v.UserName != "" {
+		nats += " --user=" + quoted(v.UserName) + ` --password="$NATS_PASSWORD"`
+	}
+	view := natsView{TLS: v.Conn().TLSRequired()}
+	if tokens, err := subject.Encode([]byte(key)); err == nil {
+		view.Subject, view.Commands = tokens, []string{nats + " req --raw " + quoted(v.Subject(api.SubjectGet+tokens)) + " ''"}
+	}
+	events, _ := subject.Event([]byte(key))
+	view.Commands = append(view.Commands, nats+" sub "+quoted(v.Subject(api.SubjectWatch+events)))
+	return view
 }
 
 func KeyPage(v *page.Visit) error {
@@ -136,7 +144,7 @@ func KeyPage(v *page.Visit) error {
 	if err != nil {
 		return err
 	}
-	view := keyView{Key: key, May: r, Crumbs: page.Crumbs(key), Name: nameOf(key), NATS: natsViewOf(v.Client, key)}
+	view := keyView{Key: key, May: r, Crumbs: page.Crumbs(key), Name: nameOf(key), NATS: natsViewOf(v, key)}
 	kv, err := v.Get(v.Ctx, key)
 	switch {
 	case errors.Is(err, client.ErrNotFound):

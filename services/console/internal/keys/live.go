@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -29,27 +30,50 @@ type change struct {
 // Before is the revision that an undo of the change restores.
 func (c change) Before() int64 { return c.Position.Revision - 1 }
 
+// errNoFanout replaces the error of a request to the fan-out, after the nodes have just answered.
+var errNoFanout = &page.Error{
+	Status: http.StatusServiceUnavailable, Title: "The nodes answer, but no watch fan-out does",
+	Text: "Watches get no new changes until a fan-out answers. Check that kvorum-watch is running.",
+}
+
 type liveView struct {
 	Prefix   string
-	Typed    string
+	Field    page.PrefixField
 	May      *page.Rights
 	Crumbs   []page.Crumb
 	Folder   bool         // the prefix is a folder, so the page offers to revert it
 	Changes  []change     // the newest first
 	After    api.Position // the position to continue from
 	Store    string       // the UID of the cluster that After belongs to
+	Before   api.Position // if set, the page has only the changes before this position, and is not live
+	More     bool         // there are changes before the last one in Changes
 	Skipped  bool         // some changes since the last page are not shown
 	Replaced bool         // the store has been replaced since the last page
 	Limited  bool         // the user may not read all keys of the prefix
 	Ranges   int          // the number of ranges that are followed, if the user may read more of them; otherwise 0
 }
 
-// LivePage shows the latest changes, or the changes after a position. The page's JavaScript polls it with the position at which
+// Older returns the address of the changes before c.
+func (view liveView) Older(c change) string {
+	return page.Href("/live", "prefix", view.Prefix, "before", c.Position)
+}
+
+// Rest returns the address of the changes before those of this page.
+func (view liveView) Rest() string {
+	if len(view.Changes) == 0 {
+		return page.Href("/live", "prefix", view.Prefix)
+	}
+	return view.Older(view.Changes[len(view.Changes)-1])
+}
+
+// LivePage shows the latest changes, or those before or after a position. The page's JavaScript polls it with the position at which
 // the last response ended, so no change is missed and no connection is held open.
 func LivePage(v *page.Visit) error {
-	view := liveView{Prefix: v.Query("prefix"), Crumbs: page.Crumbs(v.Query("prefix")), Folder: strings.HasSuffix(v.Query("prefix"), "/")}
-	if display.IsText([]byte(view.Prefix)) {
-		view.Typed = view.Prefix
+	prefix, field := v.Prefix()
+	view := liveView{Prefix: prefix, Field: field, Crumbs: page.Crumbs(prefix), Folder: strings.HasSuffix(prefix, "/")}
+	if before, err := api.ParsePosition(v.Query("before")); err == nil && before.Revision > 0 {
+		view.Before = before
+		v.NotLive()
 	}
 	r, err := v.Rights()
 	if err != nil {
@@ -113,6 +137,8 @@ func (view *liveView) follow(v *page.Visit, ranges []keyspace.Range, after, now 
 	})
 	if errors.Is(err, errMore) || errors.Is(err, client.ErrCompacted) {
 		return false, nil
+	} else if kind := api.KindOf(err); kind == api.KindUnavailable || kind == api.KindTimeout {
+		return false, errNoFanout
 	} else if err != nil {
 		return false, err
 	}
@@ -131,6 +157,9 @@ func (view *liveView) latest(v *page.Visit, ranges []keyspace.Range, after api.P
 	compacted := make([]int64, len(ranges))
 	err = page.Each(len(ranges), func(i int) error {
 		req := &kvpb.VersionsRequest{Before: &kvpb.Position{Revision: view.After.Revision + 1}, MaxBytes: int64(PreviewsBytes / len(ranges))}
+		if view.Before.Revision > 0 && !view.Before.After(view.After) {
+			req.Before = position.Wire(view.Before)
+		}
 		req.Key, req.RangeEnd = page.Bounds(ranges[i])
 		for _, keysOnly := range []bool{false, true} { // continue without values, so that large values do not displace changes
 			var reply kvpb.VersionsResponse
@@ -160,7 +189,9 @@ func (view *liveView) latest(v *page.Visit, ranges []keyspace.Range, after api.P
 			after, complete = api.Position{Revision: last.Revision, Sub: last.Sub - 1}, false
 		}
 	}
-	return view.keep(slices.Concat(lists...), after) && complete, nil
+	all := view.keep(slices.Concat(lists...), after)
+	view.More = !all || slices.Contains(more, true)
+	return all && complete, nil
 }
 
 // keep sets view.Changes to the newest changes after the given position and up to view.After. It reports whether all of them fit.

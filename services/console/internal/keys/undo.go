@@ -3,8 +3,10 @@ package keys
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +43,7 @@ type undo struct {
 	onlyNext    bool // only the one revision that follows the field then is reverted
 	resume      bool // with onlyNext, keys that already have their earlier state are no conflict
 	ephemeral   bool // keys with a lease or TTL are included
+	overwrites  bool // keys are restored even if they are written meanwhile
 	skipped     int
 	warning     string // about the first key whose earlier state cannot be restored
 }
@@ -64,8 +67,7 @@ func loadUndo(v *page.Visit, f *page.FormView) error {
 		u.span, f.Back = client.Prefix(prefix), page.Href("/keys", "prefix", prefix)
 	}
 	f.Initial("to", v.Query("revision"))
-	text := strings.TrimSpace(f.Get("to"))
-	if text == "" && !f.Posted {
+	if f.Get("to") == "" && !f.Posted {
 		return nil
 	}
 	now, err := v.Range(v.Ctx, u.span, client.CountOnly())
@@ -73,7 +75,7 @@ func loadUndo(v *page.Visit, f *page.FormView) error {
 		return err
 	}
 	previewed, at := previewedAt(f, now.Revision)
-	if u.then, err = f.Moment(text, at); err != nil {
+	if u.then, err = f.Moment("to", at); err != nil {
 		return err
 	}
 	return u.offer(v, f, now.Revision, previewed)
@@ -107,31 +109,78 @@ func (u *undo) offer(v *page.Visit, f *page.FormView, current, previewed int64) 
 	if len(p.plan.Changes) == 0 {
 		return nil
 	}
-	state := []any{p.state}
 	// The form is confirmed only if the changes are still those of its preview, which p.state identifies. The preview of an undo
 	// in parts can omit changes, so the options that select the changes must be the same too.
+	options := []any{u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.resume, u.ephemeral, u.span}
+	state := []any{p.state}
 	if p.inParts {
-		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.resume, u.ephemeral, u.span)
+		state = append(state, options)
 	}
-	f.Confirm(func() error {
-		ctx, cancel := v.Prolonged()
-		defer cancel()
-		done := len(p.plan.Changes)
-		if p.inParts { // a later write is never overwritten, even if the preview did not list its key
-			done, err = changeset.CommitInParts(ctx, v.Client, u.changes(ctx, v.Client, previewed))
-			err = u.unfinished(done, err)
-		} else {
-			err = p.plan.Commit(ctx, v.Client, false, ignoreCommit)
+	apply := func() error {
+		if f.Forced() { // the undo of a delete still leaves existing keys as they are
+			previewed, u.overwrites = current, !u.onlyDeleted
 		}
-		if err == nil {
-			f.Done = "Changed " + display.Many(done, "key", "keys") + "."
-			if u.skipped > 0 {
-				f.Done += " Skipped " + display.Many(u.skipped, "key", "keys") + " with a lease or TTL."
-			}
+		return u.apply(v, f, p, previewed)
+	}
+	if u.onlyNext { // a later write refuses this undo, however often it is previewed
+		f.Confirm(apply, state...)
+		return nil
+	}
+	f.Conflict = func() error { return u.conflict(v, p, previewed) }
+	return f.ConfirmChanging(v, apply, options, state...)
+}
+
+// apply makes the changes of the preview p. If those are only the first, it computes them from the state at the given revision. So
+// a later write is not overwritten, even if the preview did not list its key.
+func (u *undo) apply(v *page.Visit, f *page.FormView, p *undoPreview, revision int64) error {
+	ctx, cancel := v.Prolonged()
+	defer cancel()
+	var done int
+	var err error
+	if p.inParts {
+		done, err = changeset.CommitInParts(ctx, v.Client, func(yield func(changeset.Change, error) bool) {
+			u.changes(ctx, v.Client, revision)(func(c changeset.Change, err error) bool {
+				c.Overwrites = u.overwrites
+				return yield(c, err)
+			})
+		})
+	} else {
+		for i := range p.plan.Changes {
+			p.plan.Changes[i].Overwrites = u.overwrites
 		}
-		return err
-	}, state...)
-	return nil
+		err = p.plan.Commit(ctx, v.Client, false, func(_ int64, written []changeset.Change) error {
+			done = len(written)
+			return nil
+		})
+	}
+	switch {
+	case err == nil:
+		f.Done = "Changed " + display.Many(done, "key", "keys") + "."
+		if u.skipped > 0 {
+			f.Done += " Skipped " + display.Many(u.skipped, "key", "keys") + " with a lease or TTL."
+		}
+	case done > 0:
+		f.Withdraw()
+		return u.unfinished(done, err)
+	case errors.Is(err, client.ErrCompareFailed):
+		f.Changing = !u.onlyNext
+	}
+	return err
+}
+
+// conflict names a key that was written after the revision of the preview that the visitor has seen. p is the current preview.
+func (u *undo) conflict(v *page.Visit, p *undoPreview, previewed int64) error {
+	var key string
+	if i := slices.IndexFunc(p.plan.Changes, func(c changeset.Change) bool { return c.From != nil && c.From.ModRevision > previewed }); i >= 0 {
+		key = p.plan.Changes[i].Key()
+	} else if later, err := v.Versions(v.Ctx, u.span, client.VersionsQuery{After: previewed, Limit: 1, KeysOnly: true}); err == nil && len(later.Events) > 0 {
+		key = later.Events[0].KV.Key // it was deleted, or has its earlier state again
+	} else {
+		return page.ErrChanged
+	}
+	t := *page.ErrChanged
+	t.Text = fmt.Sprintf("The key %q was written after the preview. Review the changes before you continue.", key)
+	return &t
 }
 
 // previewedAt returns the revision and the time of the preview that the submitted form confirms. If the request is itself a
@@ -170,15 +219,16 @@ func (u *undo) changes(ctx context.Context, c *client.Client, revision int64) it
 
 // unfinished explains an error that came after some keys were changed.
 func (u *undo) unfinished(done int, err error) error {
-	if err == nil || done == 0 {
-		return err
-	}
+	const finish = `select "Finish an interrupted undo" and preview again.`
 	next := "Preview again to continue with the others."
-	if u.onlyNext {
-		next = `To continue with the others, select "Finish an interrupted undo" and preview again.`
+	if u.onlyNext && errors.Is(err, client.ErrCompareFailed) {
+		next = "To continue with the others, give the modified key its earlier state. Then " + finish
+	} else if u.onlyNext {
+		next = "To continue with the others, " + finish
 	}
+	cause := strings.TrimSuffix(page.Cause(err), changeset.NothingWritten) // earlier transactions have written something
 	return &page.Error{
-		Status: page.ErrorOf(err).Status, Title: "The undo did not finish", Cause: err.Error(), Lasts: true,
+		Status: page.ErrorOf(err).Status, Title: "The undo did not finish", Cause: cause, Lasts: true,
 		Text: "It has changed at least " + display.Many(done, "key", "keys") + ". " + next,
 	}
 }

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"math"
@@ -60,10 +59,18 @@ func loadBucket(v *page.Visit, f *page.FormView) (*kvpb.Bucket, error) {
 	b := resp.GetBucket()
 	f.Figure("History", display.Count(max(b.GetSettings().GetHistory(), 1)))
 	f.Figure("Time to live", page.DurationField(display.Millis(b.GetSettings().GetTtlMillis())))
-	f.Figure("Largest value", page.SizeField(b.GetSettings().GetMaxValueBytes()))
-	f.Figure("Quota", page.SizeField(b.GetSettings().GetMaxBytes()))
+	f.Figure("Largest value", sizeLimit(b.GetSettings().GetMaxValueBytes()))
+	f.Figure("Quota", sizeLimit(b.GetSettings().GetMaxBytes()))
 	f.Figure("Entries", display.Count(b.GetState().GetEntries()))
 	return b, nil
+}
+
+// sizeLimit formats a limit in bytes, or returns "" if there is none.
+func sizeLimit(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return display.Size(n)
 }
 
 const keyValueOnly = "It applies only to writes through the NATS KeyValue API, so not to those of this console."
@@ -105,10 +112,17 @@ var SetBucketForm = page.Form{
 		if config.MaxBytes > 0 {
 			config.Discard = "new" // a quota refuses writes
 		}
-		config.History, config.MaxMsgSize = f.Number("history"), int32(min(f.Size("max-value"), math.MaxInt32))
+		largest := f.Size("max-value")
+		config.History, config.MaxMsgSize = f.Number("history"), int32(largest)
+		if err := api.CheckBucketName(b.GetName()); err != nil {
+			f.Refuse(f.FieldError("name", "%s", page.Cause(err)))
+		}
+		f.Require(config.History >= 1 && config.History <= api.MaxBucketHistory, "history", "enter a number from 1 to %d", api.MaxBucketHistory)
+		f.Require(page.IsTTL(config.MaxAge), "ttl", page.TTLAdvice)
+		f.Require(largest <= math.MaxInt32, "max-value", "enter less than 2GiB, or leave it empty")
 		f.Confirm(func() error {
 			body, err := json.Marshal(config)
-			if err = cmp.Or(err, api.CheckBucketName(b.GetName())); err != nil {
+			if err != nil {
 				return err
 			}
 			settings, err := jsapi.ParseSettings(b.GetName(), body)

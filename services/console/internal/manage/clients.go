@@ -103,7 +103,7 @@ func limitsOf(l *client.Limits) (lines []string) {
 		}
 	}
 	if n := l.GetWriteRate(); n > 0 {
-		lines = append(lines, "writes/s: "+page.SizeField(n))
+		lines = append(lines, "writes: "+display.Spaced(display.Size(n))+"/s")
 	}
 	return lines
 }
@@ -130,7 +130,7 @@ var SetLimitsForm = page.Form{
 		f.Initial("rate", page.NumberField(old.GetRate()))
 		f.Initial("write-rate", page.SizeField(old.GetWriteRate()))
 		limits := &client.Limits{Connections: f.Number("connections"), Watches: f.Number("watches"), Leases: f.Number("leases"), Rate: f.Number("rate"), WriteRate: f.Size("write-rate")}
-		f.Confirm(func() error { return changeUsers(v, f, client.SetLimits(u.GetName(), limits)) }, limitsOf(old))
+		f.Confirm(func() error { return changeUsers(v, f, client.SetLimits(u.GetName(), limits)) }, limitsOf(old), old.GetWriteRate())
 		return nil
 	},
 }

@@ -15,11 +15,12 @@ const literalLabel = "Use the prefix literally"
 var (
 	prefixField = page.Field{Name: "prefix", Label: "Prefix", Hint: "Such as /app/. Without the last slash, it would also select /apple."}
 	// literalField is the console's --any-prefix.
-	literalField = page.Field{Name: "literal", Label: literalLabel + ", even if it has no name or no final separator", Type: page.FieldCheckbox}
+	literalField = page.Field{Name: "literal", Label: literalLabel + ", even if it is / or has no final separator", Type: page.FieldCheckbox}
 )
 
-// checkPrefix refuses a prefix that probably selects other keys than the visitor means, unless literalField is selected.
-func checkPrefix(f *page.FormView, prefix string) {
+// checkPrefix refuses a field's prefix if it probably selects other keys than the visitor means, unless literalField is selected.
+func checkPrefix(f *page.FormView, field string) {
+	prefix := f.Get(field)
 	if !f.Posted || f.Has(literalField.Name) {
 		return
 	}
@@ -28,11 +29,11 @@ func checkPrefix(f *page.FormView, prefix string) {
 		f.Warn(userinput.KeyWarning(prefix))
 		return
 	}
-	way := fmt.Sprintf("If you mean that, select %q.", literalLabel)
-	if refusal.Suggestion != "" && f.Shows(prefixField.Name, "key") {
-		way = fmt.Sprintf("Enter %q, or select %q.", refusal.Suggestion, literalLabel)
+	way := fmt.Sprintf("If you mean that, select %q", literalLabel)
+	if refusal.Suggestion != "" && f.Shows(field) {
+		way = fmt.Sprintf("Enter %q, or select %q", refusal.Suggestion, literalLabel)
 	}
-	f.Refuse(&page.Error{Status: http.StatusBadRequest, Title: "Nothing was changed", Text: "Check the prefix: " + refusal.Reason + ". " + way, Lasts: true})
+	f.Refuse(f.FieldError(field, "%s. %s", refusal.Reason, way))
 }
 
 // checkEntry checks the prefix of a form that creates or edits a quota or rule. New does not replace an entry that exists, and
@@ -41,7 +42,8 @@ func checkEntry(v *page.Visit, f *page.FormView, what string, exists bool) error
 	prefix := f.Get(prefixField.Name)
 	switch {
 	case !exists:
-		checkPrefix(f, prefix)
+		f.Require(prefix != "", prefixField.Name, "a %s needs a prefix, such as /app/", what)
+		checkPrefix(f, prefixField.Name)
 	case !f.Shows(prefixField.Name):
 		f.Omit(literalField.Name)
 	default:

@@ -54,7 +54,7 @@ func purgedKeys(v *page.Visit, f *page.FormView) (client.Span, error) {
 	if prefixrule.Check(f.Subject) == nil {
 		f.Omit(literalField.Name)
 	} else {
-		checkPrefix(f, f.Subject)
+		checkPrefix(f, prefixField.Name)
 	}
 	_, err := loadRule(v, f)
 	return client.Prefix(f.Subject), err
@@ -73,7 +73,7 @@ func commitPurge(v *page.Visit, f *page.FormView, plan *purge.Plan) error {
 	case errors.Is(err, client.ErrPermissionDenied):
 		return err
 	case err != nil:
-		return &page.Error{Status: page.ErrorOf(err).Status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
+		return &page.Error{Status: page.ErrorOf(err).Status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: page.Cause(err), Lasts: true}
 	}
 	f.Done = "Purged " + display.Many(r.Purged, "retained version", "retained versions")
 	if plan.CompactTo != 0 {

@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -65,6 +66,8 @@ var SetRuleForm = page.Form{
 		f.Initial("versions", page.NumberField(old.Versions))
 		f.Initial("for", page.DurationField(old.For))
 		versions, age := f.Number("versions"), f.Duration("for")
+		f.Require(versions >= 1 && versions <= api.MaxRetainedVersions, "versions", "enter a number from 1 to %d", api.MaxRetainedVersions)
+		f.Require(age.Milliseconds() <= api.MaxRetainMillis, "for", "enter at most %s, or leave it empty", page.DurationField(display.Millis(api.MaxRetainMillis)))
 		f.Confirm(func() error { return v.Retain(v.Ctx, f.Get("prefix"), versions, age) }, old.Revision, old.Versions, old.For)
 		return nil
 	},

@@ -167,9 +167,9 @@ var GrantForm = page.Form{
 			case !known || access < 0:
 				return page.BadRequest("Select the access and the keys.")
 			case (key == "") != (match == matchAll): // an empty key or an ignored one would grant more than was meant
-				return page.BadRequest(`Either enter a prefix or key, or select "all keys".`)
+				return f.FieldError("key", "either enter one, or select %q", matchAll)
 			case end != "" && match != matchRange:
-				return page.BadRequest("Only a range has an end.")
+				return f.FieldError("end", "leave it empty, or select %q", matchRange)
 			}
 			return changeUsers(v, f, client.GrantSpan(role.GetName(), client.Access(access), keys))
 		}, permissionsOf(role))
@@ -183,9 +183,9 @@ func checkGrant(f *page.FormView) {
 	switch {
 	case key == "": // the action refuses it, unless "all keys" is selected
 	case match == matchPrefix:
-		checkPrefix(f, key)
+		checkPrefix(f, "key")
 	case match == matchRange && f.Get("end") == "" && !f.Has(literalField.Name):
-		f.Refuse(page.BadRequest(fmt.Sprintf("Without an end, the range has all keys from %q on. Enter its end, or select the checkbox below it.", key)))
+		f.Refuse(f.FieldError("end", "without it, the range has all keys from %q on. Enter it, or select the checkbox below it", key))
 	default:
 		f.Warn(userinput.SelectionWarning(key))
 		if match == matchKey && strings.HasSuffix(key, "/") {

@@ -3,10 +3,13 @@ package manage
 import (
 	"cmp"
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
 
 	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api"
@@ -82,11 +85,17 @@ func readLogin(f *page.FormView, name string) (*client.Login, error) {
 	l := &client.Login{Name: name, Password: f.Get("password"), Nkeys: strings.Fields(f.Get("nkeys"))}
 	switch {
 	case l.Password != f.Get("repeated"):
-		return nil, page.BadRequest("The passwords differ.")
+		return nil, f.FieldError("repeated", "the passwords differ")
 	case l.Password == "" && !f.Has("no-password"):
-		return nil, page.BadRequest("The password is empty.")
+		return nil, f.FieldError("password", "the password is empty")
 	case l.Password != "" && f.Has("no-password"):
-		return nil, page.BadRequest(`Either enter a password, or select "No password".`)
+		return nil, f.FieldError("password", `either enter one, or select "No password"`)
+	case len(l.Password) > api.MaxPasswordBytes:
+		return nil, f.FieldError("password", "it has %d bytes, more than %d", len(l.Password), api.MaxPasswordBytes)
+	}
+	// The input is not quoted, because it may be a secret seed.
+	if i := slices.IndexFunc(l.Nkeys, func(key string) bool { return !nkeys.IsValidPublicUserKey(key) }); i >= 0 {
+		return nil, f.FieldError("nkeys", "number %d is not a public user nkey, which starts with U. Create one with kvorum user key", i+1)
 	}
 	return l, nil
 }
@@ -228,6 +237,11 @@ func setOwnLogin(v *page.Visit, f *page.FormView, l *client.Login) error {
 	defer stop()
 	go func() { <-closed; stop() }()
 	outcome := changeUsers(v, f, client.SetLogin(l))
+	if f.Shows("current") && errors.Is(outcome, client.ErrPermissionDenied) {
+		wrong := f.FieldError("current", "it is wrong")
+		wrong.Status = http.StatusForbidden
+		return wrong
+	}
 	if outcome != nil && !page.NeedsLogin(outcome) && !api.KindOf(outcome).Unknown() {
 		return outcome
 	}

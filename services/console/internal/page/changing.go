@@ -15,11 +15,11 @@ func (f *FormView) ConfirmChanging(v *Visit, apply func() error, identity any, s
 	}
 	f.Target = fingerprint([]any{from.ClusterUID, identity})
 	f.Confirm(apply, f.Target, state)
-	f.Changing = f.Get("target") == f.Target && (f.Get("seen") != f.Seen || f.forced())
+	f.Changing = f.Get("target") == f.Target && (f.Get("seen") != f.Seen || f.Forced())
 	return nil
 }
 
-// forced reports whether the visitor has chosen to continue although the target is changing.
-func (f *FormView) forced() bool {
+// Forced reports whether the visitor has chosen to continue although the target is changing.
+func (f *FormView) Forced() bool {
 	return f.Get("do") == "force" && f.Target != "" && f.Get("target") == f.Target
 }

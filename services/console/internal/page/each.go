@@ -1,11 +1,11 @@
 package page
 
 import (
-	"errors"
+	"cmp"
 	"sync"
 )
 
-// Each calls do for each number from 0 to n-1, on up to 32 goroutines.
+// Each calls do for each number from 0 to n-1, on up to 32 goroutines. If several calls fail, it returns one of their errors.
 func Each(n int, do func(i int) error) error {
 	const together = 32
 	var wait sync.WaitGroup
@@ -18,5 +18,5 @@ func Each(n int, do func(i int) error) error {
 		})
 	}
 	wait.Wait()
-	return errors.Join(errs...)
+	return cmp.Or(errs...)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -23,6 +22,8 @@ type Error struct {
 	Uncertain bool
 	// Link, if set, leads to the way out. Only forms show it.
 	Link *Action
+	// Field is the name of the form's field that has to be corrected, if there is one.
+	Field string
 }
 
 func (t *Error) Error() string { return t.Text }
@@ -101,13 +102,27 @@ func (v *Visit) sendToLogin() {
 		v.W.WriteHeader(http.StatusUnauthorized) // the page's JavaScript then reloads the whole page
 		return
 	}
-	target := "/login"
+	next := ""
 	if v.R.Method == http.MethodGet && v.R.URL.RequestURI() != "/" {
-		target += "?next=" + url.QueryEscape(v.R.URL.RequestURI())
+		next = v.R.URL.RequestURI()
 	}
-	http.Redirect(v.W, v.R, target, http.StatusSeeOther)
+	http.Redirect(v.W, v.R, Href("/login", "next", next), http.StatusSeeOther)
 }
 
+// Cause returns an error's message without the parts that are meant for programs: its kind, and the error of a context. It is
+// empty for a timeout, whose message only names an internal request.
+func Cause(err error) string {
+	known, typed := errors.AsType[*api.Error](err)
+	switch {
+	case typed && known.Kind == api.KindTimeout, !typed && errors.Is(err, context.DeadlineExceeded):
+		return ""
+	case !typed:
+		return err.Error()
+	}
+	return strings.NewReplacer(known.Error(), known.Message, " ("+context.DeadlineExceeded.Error()+")", "", " ("+context.Canceled.Error()+")", "").Replace(err.Error())
+}
+
+// ErrorOf explains an error to the visitor.
 func ErrorOf(err error) *Error {
 	if known, ok := errors.AsType[*Error](err); ok {
 		return known
@@ -115,7 +130,7 @@ func ErrorOf(err error) *Error {
 	if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
 		return &Error{Status: http.StatusRequestEntityTooLarge, Title: "Request too large", Text: "The value exceeds the size limit.", Lasts: true}
 	}
-	t := &Error{Status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: unchanged, Cause: err.Error(), Lasts: true}
+	t := &Error{Status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: unchanged, Cause: Cause(err), Lasts: true}
 	switch kind := api.KindOf(err); kind {
 	case api.KindNoLeader:
 		t.Status, t.Title, t.Text, t.Lasts = http.StatusServiceUnavailable, errNoQuorum.Title, errNoQuorum.Text, false

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // ZoneField is a hidden field that the page's JavaScript fills with the browser's time zone, such as Europe/Berlin. Without
@@ -25,9 +27,27 @@ func parsed[T ~int64](f *FormView, name string, parse func(string) (T, error)) T
 	}
 	n, err := parse(text)
 	if err != nil {
-		f.Refuse(BadRequest(err.Error() + "."))
+		f.Refuse(f.FieldError(name, "%v", err))
 	}
 	return n
+}
+
+// FieldError returns the error for a field's input. It names the field by its label.
+func (f *FormView) FieldError(name, format string, args ...any) *Error {
+	t := &Error{Status: http.StatusBadRequest, Title: "Nothing was changed", Text: fmt.Sprintf(format, args...) + ".", Lasts: true, Field: name}
+	for _, x := range f.declared {
+		if x.Name == name {
+			t.Text = x.Label + ": " + t.Text
+		}
+	}
+	return t
+}
+
+// Require refuses the input of a field unless it is valid.
+func (f *FormView) Require(valid bool, name, format string, args ...any) {
+	if !valid {
+		f.Refuse(f.FieldError(name, format, args...))
+	}
 }
 
 func (f *FormView) Number(name string) int64 { return parsed(f, name, userinput.ParseCount) }
@@ -40,6 +60,14 @@ func (f *FormView) Duration(name string) time.Duration {
 		}
 		return d, err
 	})
+}
+
+// TTLAdvice says what IsTTL accepts.
+const TTLAdvice = "enter a duration from 100ms to 285 years, such as 90s, 10m or 30d, or leave it empty"
+
+// IsTTL reports whether the cluster accepts a duration as a time to live. 0 means none.
+func IsTTL(d time.Duration) bool {
+	return d == 0 || d.Milliseconds() >= api.MinTTLMillis && d.Milliseconds() <= api.MaxLeaseMillis
 }
 
 func (f *FormView) Size(name string) int64 {
@@ -56,8 +84,9 @@ func (f *FormView) Size(name string) int64 {
 	})
 }
 
-// Moment parses a revision, or a time in the browser's zone.
-func (f *FormView) Moment(text string, now time.Time) (moment.Moment, error) {
+// Moment parses a field with a revision, or with a time in the browser's zone.
+func (f *FormView) Moment(name string, now time.Time) (moment.Moment, error) {
+	text := strings.TrimSpace(f.Get(name))
 	if revision, err := userinput.ParseCount(strings.ReplaceAll(text, "\u2009", "")); err == nil { // pages separate thousands with thin spaces
 		text = strconv.FormatInt(revision, 10)
 	}
@@ -68,7 +97,7 @@ func (f *FormView) Moment(text string, now time.Time) (moment.Moment, error) {
 	}
 	m, err := moment.Parse(text, now.In(zone))
 	if err != nil {
-		return m, BadRequest(err.Error() + ".")
+		return m, f.FieldError(name, "%v", err)
 	}
 	return m, nil
 }

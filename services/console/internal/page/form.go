@@ -67,6 +67,7 @@ type FormView struct {
 	Changing bool   // that target has changed, so the page offers to continue regardless
 	Alert    string
 	Link     *Action  // belongs to Alert
+	Invalid  string   // the name of the field that Alert is about
 	Warnings []string // about the visitor's input
 	Done     string   // set by apply to report something instead of returning to Back
 
@@ -74,6 +75,9 @@ type FormView struct {
 	Posted  bool
 	apply   func() error
 	invalid error // the first reason to refuse the input
+	// Conflict, if set, replaces ErrChanged, to say what has changed.
+	Conflict func() error
+	declared []Field // including the omitted ones
 }
 
 type fact struct {
@@ -105,7 +109,12 @@ func (d Form) serve(v *Visit) error {
 	switch {
 	case !f.Posted || f.Values.Get("do") == "preview":
 		return v.OK("form", f.Title, f)
-	case f.apply == nil || f.Seen != seen && !f.forced():
+	case f.apply == nil:
+		return ErrChanged
+	case f.Seen != seen && !f.Forced():
+		if f.Changing && f.Conflict != nil {
+			return f.Conflict()
+		}
 		return ErrChanged
 	case f.invalid != nil:
 		return f.invalid
@@ -115,7 +124,7 @@ func (d Form) serve(v *Visit) error {
 	}
 	note := f.Get(NoteField.Name)
 	if err := api.CheckNote(note); err != nil {
-		return BadRequest(err.Error())
+		return f.FieldError(NoteField.Name, "%s", Cause(err))
 	}
 	v.Ctx = client.WithNote(v.Ctx, note)
 	v.Acting()
@@ -132,8 +141,8 @@ func (d Form) serve(v *Visit) error {
 func (d Form) read(v *Visit) (*FormView, error) {
 	err := v.R.ParseForm()
 	f := &FormView{Form: d, Subject: v.Query(d.About), Values: v.R.PostForm, Posted: v.R.Method == http.MethodPost}
-	f.Action, f.Seen = v.R.URL.Path+"?"+v.R.URL.Query().Encode(), f.Values.Get("seen")
-	f.Fields = slices.Clone(d.Fields)
+	f.Action, f.Seen = v.Here(), f.Values.Get("seen")
+	f.Fields, f.declared = slices.Clone(d.Fields), d.Fields
 	if v.R.URL.Query().Has(d.About) {
 		f.Omit(d.About)
 		f.Values.Set(d.About, f.Subject)
@@ -153,7 +162,7 @@ func (d Form) keep(v *Visit, t *Error) bool {
 			return false
 		}
 	}
-	f.Alert, f.Link = t.Sentence(), t.Link
+	f.Alert, f.Link, f.Invalid = t.Sentence(), t.Link, t.Field
 	v.Show(t.Status, "form", f.Title, f)
 	return true
 }
@@ -162,6 +171,9 @@ func (d Form) keep(v *Visit, t *Error) bool {
 func (f *FormView) Confirm(apply func() error, state ...any) {
 	f.apply, f.Seen = apply, fingerprint(state)
 }
+
+// Withdraw takes back the offered action and its preview, after a failure has made them untrue.
+func (f *FormView) Withdraw() { f.apply, f.Keys, f.KeysCut, f.Notes = nil, nil, false, nil }
 
 func fingerprint(state any) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", state))

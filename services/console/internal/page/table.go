@@ -2,7 +2,6 @@ package page
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 )
@@ -20,6 +19,8 @@ type Table struct {
 	Tabs       []Tab
 	Path       string // the path of the current tab
 	Prev, Next string // the URLs of the previous and next page of rows
+	// First and Last are the numbers of the rows on this page, out of Total.
+	First, Last, Total int64
 }
 
 type Column struct{ Name, Class string }
@@ -37,15 +38,6 @@ type Cell []string
 type Action struct {
 	Name, Href string
 	Danger     bool
-}
-
-// Href is the address of a page with a query of names and values.
-func Href(path string, pairs ...string) string {
-	query := url.Values{}
-	for i := 0; i < len(pairs); i += 2 {
-		query.Set(pairs[i], pairs[i+1])
-	}
-	return path + "?" + query.Encode()
 }
 
 // Few shortens a list for a cell.
@@ -81,11 +73,8 @@ func (p Tab) Serve(v *Visit) error {
 	t.Tabs, t.Path = slices.DeleteFunc(slices.Clone(v.Site.Tabs), func(other Tab) bool { return other.denies(r) }), p.Path
 	skip, _ := strconv.Atoi(v.Query("skip")) // 0 if absent
 	skip = min(max(skip, 0), len(t.Rows))
-	at := func(skip int) string {
-		query := v.R.URL.Query()
-		query.Set("skip", strconv.Itoa(skip))
-		return v.R.URL.Path + "?" + query.Encode()
-	}
+	at := func(skip int) string { return v.Here("skip", skip) }
+	t.First, t.Last, t.Total = int64(skip+1), int64(min(skip+EntriesMax, len(t.Rows))), int64(len(t.Rows))
 	t.Rows = t.Rows[skip:]
 	if skip > 0 {
 		t.Prev = at(max(skip-EntriesMax, 0))

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"embed"
+	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"html/template"
@@ -21,7 +22,10 @@ import (
 
 // functions are the functions that the templates can call.
 var functions = template.FuncMap{
+	"href":   Href,
 	"parts":  display.Parts,
+	"spaced": display.Spaced,
+	"base64": func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) },
 	"size":   display.Size[int],
 	"bytes":  display.Size[uint64],
 	"count":  display.Count,
@@ -140,7 +144,10 @@ func (v *Visit) Show(status int, page, title string, content any) {
 	f := frame{Title: title, Page: page, Section: v.Site.sectionOf(v.R.URL.Path), Stamp: v.Site.templates.stamp, Live: v.live, At: time.Now(), Main: content}
 	f.HidesValues = len(v.R.CookiesNamed(cookieHidesValues)) > 0
 	if v.Visitor != nil {
-		f.User, f.Members = v.UserName, v.Sampler.Last().Members
+		f.User, f.Members = v.UserName, v.Members
+		if f.Members == nil {
+			f.Members = v.Sampler.Last().Members
+		}
 	}
 	var b bytes.Buffer
 	if err := v.Site.templates.pages[page].ExecuteTemplate(&b, "layout", f); err != nil {

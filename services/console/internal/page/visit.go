@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kvorum/kvorum/services/console/internal/health"
 	"github.com/kvorum/kvorum/services/console/internal/session"
 )
 
@@ -15,6 +16,8 @@ type Visit struct {
 	W    http.ResponseWriter
 	R    *http.Request
 	Ctx  context.Context // ends with Timeout
+	// Members are those that the page's header shows. If it is nil, the header has those of the newest sample.
+	Members []health.Member
 
 	keep  func(*Visit, *Error) bool
 	form  *FormView // once a form has read the request
@@ -24,6 +27,9 @@ type Visit struct {
 
 // Acting must be called before a request that changes something. A repeat of the submitted form then gets this visit's answer.
 func (v *Visit) Acting() { v.acted = true }
+
+// NotLive keeps the browser from refreshing a page that is usually Live.
+func (v *Visit) NotLive() { v.live = false }
 
 // Query returns a parameter of the URL's query. Unlike a form field, it can hold any bytes.
 func (v *Visit) Query(name string) string { return v.R.URL.Query().Get(name) }

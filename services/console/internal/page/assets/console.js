@@ -121,17 +121,19 @@ hideValues?.addEventListener("click", () => {
   hideValues.textContent = hides ? "Show values" : "Hide values";
 });
 
-// The search finds while one types.
+// The search finds while one types. If it fails for a temporary reason, the refresh loop repeats it.
 let searching;
-document.addEventListener("input", async ({ target: { form } }) => {
-  if (!form?.querySelector("[data-find]")) return;
+let searchFailed = false;
+async function search() {
   searching?.abort();
   searching = new AbortController();
+  searchFailed = false;
   const { signal } = searching;
   await new Promise((done) => setTimeout(done, 120));
-  const url = "/keys?" + new URLSearchParams([...new FormData(form)].filter(([, value]) => value));
+  const url = "/keys?" + new URLSearchParams([...new FormData(document.querySelector("[data-find]"))].filter(([, value]) => value));
   const page = await fetch(url, { signal }).then(parse).catch(() => null);
   if (signal.aborted) return;
+  searchFailed = !page || Boolean(page.querySelector(".retries"));
   if (!page) return say("The console did not answer, so the list does not match the search.");
   if (page.querySelector("[data-page=login]")) return location.assign(url);
   const found = document.getElementById("found");
@@ -140,6 +142,9 @@ document.addEventListener("input", async ({ target: { form } }) => {
   showTimeOf(page);
   say();
   history.replaceState(null, "", url);
+}
+document.addEventListener("input", ({ target: { form } }) => {
+  if (form?.matches("[data-find]")) search();
 });
 
 // "/" goes to the search; j and k go through lists.
@@ -147,7 +152,7 @@ document.addEventListener("keydown", (event) => {
   if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("input, textarea, select")) return;
   if (event.key === "/") {
     event.preventDefault();
-    const find = document.querySelector("[data-find]");
+    const find = document.querySelector("[data-find] #prefix");
     if (find) find.select();
     else location.href = "/keys";
   }

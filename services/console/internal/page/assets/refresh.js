@@ -4,6 +4,7 @@
 
 const refreshEvery = 2000;
 const followEvery = 1000; // for the list of changes
+const changesMax = 1000;
 const loggedOutEvery = 60000; // the cluster logs each attempt without a login
 const answerTimeout = 10000; // twice the time that the console gives a page
 
@@ -36,14 +37,20 @@ function identity(e) {
   return JSON.stringify([e.closest("[data-row]")?.dataset.row, e.dataset.action, e.getAttribute("href"), e.className]);
 }
 
-// renew replaces the content, unless the reader is selecting or clicking in it. A new verdict is always shown.
-function renew(page) {
-  const verdictOf = (root) => root.querySelector(".verdict")?.textContent;
+// waitsForReader reports whether the content must stay as it is, because the reader is selecting or clicking in it.
+function waitsForReader() {
   const selection = getSelection();
   const selected = !selection.isCollapsed && selection.containsNode(main(), true);
+  if (selected) mark("paused while text is selected");
+  return selected || main().matches(":active");
+}
+
+// renew replaces the content, unless the reader is using it. A new verdict is always shown.
+function renew(page) {
+  const verdictOf = (root) => root.querySelector(".verdict")?.textContent;
   if (verdictOf(page) === verdictOf(document)) {
-    if (selected) return mark("paused while text is selected");
-    if (main().matches(":active")) return;
+    if (main().querySelector(".search:focus-within")) return mark("paused while you type");
+    if (waitsForReader()) return;
   }
   const focused = main().contains(document.activeElement) && identity(document.activeElement);
   show(page);
@@ -54,14 +61,20 @@ function renew(page) {
   mark(isLive() ? "live" : "");
 }
 
-// follow adds new changes to the top of their list.
+// follow adds new changes to the top of their list. While it waits for the reader, the next round asks for the same changes.
 function follow(list, page) {
+  if (waitsForReader()) return;
   const more = page.getElementById("changes");
   list.dataset.follow = more.dataset.follow;
   initialise(more);
   if (more.children.length) document.getElementById("quiet")?.remove();
   list.prepend(...more.children);
-  while (list.children.length > 1000) list.lastElementChild.remove();
+  if (list.children.length > changesMax) {
+    while (list.children.length > changesMax || !list.lastElementChild.dataset.older) list.lastElementChild.remove();
+    const cut = document.getElementById("cut");
+    cut.querySelector("a").href = list.lastElementChild.dataset.older;
+    cut.hidden = false;
+  }
   showTimeOf(page);
   mark("live");
 }
@@ -69,7 +82,7 @@ function follow(list, page) {
 // refresh does one round, and returns the time until the next.
 async function refresh() {
   const live = isLive();
-  const list = document.getElementById("changes");
+  const list = live ? document.getElementById("changes") : null;
   const url = list?.dataset.follow ?? (live ? location.href : "/status");
   const answer = await fetch(url, { headers: { "Console-Renews": "1" }, signal: AbortSignal.timeout(answerTimeout) });
   if (answer.status === 401) {
@@ -88,6 +101,7 @@ async function refresh() {
     return refreshEvery;
   }
   outdated();
+  if (searchFailed) search();
   if (!live) mark();
   else if (list && page.getElementById("changes")) follow(list, page);
   else renew(page);
