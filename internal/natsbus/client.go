@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -305,6 +306,13 @@ func Relay(server, name string) string {
 	return accounts.SubjectRelay + hex.EncodeToString([]byte(server)) + "." + name
 }
 
+// RelayServer returns the server in a subject that Relay has returned.
+func RelayServer(subject string) string {
+	token, _, _ := strings.Cut(strings.TrimPrefix(subject, accounts.SubjectRelay), ".")
+	server, _ := hex.DecodeString(token) // any other subject names no server
+	return string(server)
+}
+
 // AnswerAt has the server send requests on the subjects, which are those of known
 // operations, that its own clients publish to the process of one server, on
 // At(server) + subject, instead of to any subscriber anywhere; or, if server is
@@ -375,6 +383,9 @@ func (b *ClientBus) Interest(subject string) bool {
 	acc, err := b.server.NATS.LookupAccount(accounts.KV)
 	return err != nil || acc.SubscriptionInterest(subject)
 }
+
+// HasSubscription is like Interest, but ignores subscriptions with wildcards.
+func (b *ClientBus) HasSubscription(subject string) bool { return b.interest.Literal(subject) }
 
 // URL is where clients connect, nats://host:port.
 func (b *ClientBus) URL() string { return "nats://" + b.server.NATS.Addr().String() }

@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
-	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
 type (
@@ -92,18 +91,4 @@ func (b *ClientBus) localRoutes() (n int) {
 		}
 	}
 	return n
-}
-
-// AwaitPlainWrites waits until the KeyValue API has finished all plain writes that the server has read, or until ctx ends. A
-// plain write has no reply subject, so its client would not retry it after the node stops.
-func (b *ClientBus) AwaitPlainWrites(ctx context.Context) {
-	route := b.logins.Route()
-	wait.Until(ctx, func() bool { return route == nil || route.Flush(ctx) != nil || localroute.Backlog(route) == 0 })
-}
-
-// onPlain is called for each message without a reply subject that a local route gets.
-func (b *ClientBus) onPlain(account string) {
-	if _, leaf := AccountPrincipal(account); leaf {
-		b.logins.Connections.Publishers.LimitLeafs(b.server.NATS, account)
-	}
 }

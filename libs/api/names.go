@@ -103,8 +103,8 @@ const (
 	// HeaderSender names the connection for which a proxy sends the request. It counts while
 	// authentication is disabled.
 	HeaderSender = "Request-Sender"
-	// HeaderOrdered is "true" on a write that a node must refuse with no_leader if it does not lead,
-	// so that the write cannot be overtaken by a later one.
+	// HeaderOrdered is "true" on a write whose order a node of 0.10.0 must keep across a change of
+	// the leader. Later releases keep the order of all writes, and ignore it.
 	HeaderOrdered = "Request-Ordered"
 	// HeaderToken is the token of the user for whom a gateway asks.
 	HeaderToken = "Kv-Token"

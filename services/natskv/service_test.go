@@ -102,7 +102,6 @@ func (n *fakeNode) Supported() error                     { return n.unsupported 
 func (n *fakeNode) MayRead(string, []byte, []byte) error { return nil }
 func (n *fakeNode) BucketID(string) (uint64, int64)      { return 1, n.Revision() }
 func (n *fakeNode) AllowsTTL(string) bool                { return false }
-func (n *fakeNode) Term() uint64                         { return 1 }
 func (n *fakeNode) Current() bool                        { return true }
 
 func serve(t *testing.T, node *fakeNode) *nats.Conn {

@@ -226,6 +226,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	n.handOver(gateway)
 	stop(nil)
 	wg.Wait()
+	n.closeBuses() // nothing relays the clients' requests any more, so they must not stay during the checkpoint
 	failure := context.Cause(work)
 	if errors.Is(failure, context.Canceled) {
 		failure = n.raft.FinalCheckpoint()
@@ -242,7 +243,6 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 func (n *Node) handOver(gateway *gateway) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.timing().Stop())
 	defer cancel()
-	n.server.StopRelaying()
 	if !n.data.Alone() {
 		n.raft.TransferLeadership(ctx)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/pipeline"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
@@ -70,7 +69,7 @@ func TestGapDuringACatchUp(t *testing.T) {
 	expect(t, w, "2 /db/a", "3 /db/b", "4 /db/c", "5 /db/d")
 }
 
-// The former leader tells the request to retry, and the contender keeps its place.
+// The former leader interrupts the wait, the client's node sends the request to the next one, and the contender keeps its place.
 func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 	for order, point := range map[string]failpoint.Point{"before the wait": failpoint.BeforeLockWait, "during the wait": failpoint.AfterLockWait} {
 		t.Run(order, func(t *testing.T) {
@@ -88,8 +87,7 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			replies := must.In(t).Get(c.Conn().SubscribeSync(nats.NewInbox()))
 			request := &nats.Msg{
 				Subject: api.SubjectCampaign, Reply: replies.Subject,
-				// Without Request-Ordered, a follower would repeat the request itself.
-				Header: headers(api.HeaderContentType, api.ContentProtobuf, api.HeaderMsgID, "contender", api.HeaderOrdered, "true"),
+				Header: headers(api.HeaderContentType, api.ContentProtobuf, api.HeaderMsgID, "contender"),
 				Data:   must.In(t).Get(proto.Marshal(&kvpb.LockRequest{Name: []byte(name), Lease: contender.Lease(), WaitMillis: api.MaxWaitMillis})),
 			}
 			held, leader := failpoint.Hold(t, point), store.Leader()
@@ -108,16 +106,13 @@ func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
 			held.Release()
 			waittest.Until(t, "the wait to be interrupted", failed.Reached)
 			failed.Release()
-			reply := must.In(t).Get(replies.NextMsgWithContext(ctx))
-			if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Error() != lock.ErrMoved().Error() {
-				t.Fatalf("the former leader answers %v", e)
-			}
 
-			waiting := client.NewMutex(contender, name)
-			place := must.In(t).Get(c.Get(ctx, waiting.Key())).CreateRevision
+			place := must.In(t).Get(c.Get(ctx, client.NewMutex(contender, name).Key())).CreateRevision
 			must.OK(t, holder.Unlock(ctx))
-			if fence := mustLock(t, waiting); fence != place {
-				t.Errorf("the fence is %d, and the place was %d", fence, place)
+			reply := must.In(t).Get(replies.NextMsgWithContext(ctx))
+			var got kvpb.LockResponse
+			if proto.Unmarshal(reply.Data, &got) != nil || !got.Held || got.Fence != place {
+				t.Errorf("the place was %d, and the reply is %v %q", place, reply.Header, reply.Data)
 			}
 		})
 	}

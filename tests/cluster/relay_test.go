@@ -55,6 +55,16 @@ func awaitWrite(c *harness.Cluster, nc *nats.Conn) {
 	})
 }
 
+// logInAsWeb connects a stock client to a node, as the user web.
+func logInAsWeb(t *testing.T, c *harness.Cluster, node int) (nc *nats.Conn) {
+	c.Until("a login", func(context.Context) bool { // a busy node refuses to check a password
+		nc, _ = nats.Connect(c.URLs[node], nats.UserInfo("web", "secret"))
+		return nc != nil
+	})
+	t.Cleanup(nc.Close)
+	return nc
+}
+
 var addOne = nats.Header{api.HeaderAdd: {"1"}}
 
 // The leader hangs with requests of both followers' clients in its sockets, and serves them when another node has taken over.
@@ -63,14 +73,7 @@ func TestRequestsOutliveAHungLeader(t *testing.T) {
 	const writes = 200
 	c, leader, followers := startRelaying(t, harness.Options{Doors: true})
 	root := c.EnableUsers(harness.User("web", "secret", "root")...)
-	logIn := func(node int) (nc *nats.Conn) {
-		c.Until("a login", func(context.Context) bool { // a busy node refuses to check a password
-			nc, _ = nats.Connect(c.URLs[node], nats.UserInfo("web", "secret"))
-			return nc != nil
-		})
-		t.Cleanup(nc.Close)
-		return nc
-	}
+	logIn := func(node int) *nats.Conn { return logInAsWeb(t, c, node) }
 	link := natstest.LeafOf(c.Leafs[followers[0]])
 	link.Remotes[0].URLs[0].User = url.UserPassword("web", "secret")
 	conns := []*nats.Conn{logIn(followers[0]), logIn(followers[1]), connect.NATS(t, natstest.Start(t, &server.Options{LeafNode: link}).ClientURL())}
@@ -101,10 +104,7 @@ func TestRequestsOutliveAHungLeader(t *testing.T) {
 		expect("kv.put.refused", "", nats.Header{api.HeaderIfRevision: {"1"}}, func(m *nats.Msg) bool {
 			return m.Header.Get(api.HeaderError) == string(api.KindCompareFailed)
 		})
-		// These are not repeated. They succeed only if they arrive after the election.
-		ends := func(m *nats.Msg) bool { return succeeds(m) || api.ParseError(m.Header, m.Data).Kind.Retryable() }
-		expect("kv.put.large", strings.Repeat("x", 100_000), nil, ends)
-		expect("kv.put.ordered", "", nats.Header{api.HeaderOrdered: {"true"}}, ends)
+		expect("kv.put.large", strings.Repeat("x", 100_000), nil, succeeds)
 	}
 	for _, check := range checks {
 		check()
@@ -185,27 +185,25 @@ func TestLockWaitersOutliveTheLeader(t *testing.T) {
 	slices.SortFunc(queue, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
 
 	c.Nodes[leader].Kill()
-	// On a slow machine, its wait has ended before.
-	if m := forgotten(); m.Header.Get(api.HeaderError) != string(api.KindTimeout) && !strings.Contains(string(m.Data), `"ahead"`) {
-		t.Errorf("the waiter whose id is forgotten gets %v %s", m.Header, m.Data)
-	}
-	for _, ahead := range queue[:2] {
-		must.OK(t, must.Err(cl.Delete(bounded(t), ahead.Key)))
-	}
-	var got kvpb.LockResponse
-	if m := remembered(); kvjson.Unmarshal(m.Data, &got) != nil || !got.Held || got.Fence != queue[2].CreateRevision || m.Header[api.HeaderDuplicate] != nil {
-		t.Errorf("the other waiter had the fence %d, and gets %v %s", queue[2].CreateRevision, m.Header, m.Data)
+	for i, reply := range []func() *nats.Msg{forgotten, remembered} {
+		must.OK(t, must.Err(cl.Delete(bounded(t), queue[i].Key)))
+		// On a slow machine, the first wait has ended before, so the reply need not say that the lock is held.
+		var got kvpb.LockResponse
+		if m := reply(); kvjson.Unmarshal(m.Data, &got) != nil || got.Fence != queue[i+1].CreateRevision || m.Header[api.HeaderDuplicate] != nil {
+			t.Errorf("waiter %d had the fence %d, and gets %v %s", i, queue[i+1].CreateRevision, m.Header, m.Data)
+		}
 	}
 	awaitQueue(1)
 }
 
-// A waiter has moved to another node when it gets the lock.
+// A waiter has moved to another node when it gets the lock. A subscription to all subjects does not hide that its relay is gone.
 func TestLockWaiterOutlivesItsNode(t *testing.T) {
 	t.Parallel()
 	c, leader, followers := startRelaying(t, harness.Options{})
 	cl := c.ClientOf(leader)
 	nc := connect.NATS(t, c.URLs[followers[0]]+","+c.URLs[followers[1]], nats.DontRandomize())
 	awaitWrite(c, nc)
+	must.In(t).Get(connect.NATS(t, c.URLs[followers[1]]).Subscribe(">", func(*nats.Msg) {}))
 	var first, second kvpb.LockResponse
 	must.OK(t, kvjson.Unmarshal(sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h"}`, nil)().Data, &first))
 	reply := sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h","wait":"60s"}`, nil)

@@ -72,8 +72,6 @@ type cluster struct {
 	say           func(format string, args ...any)
 
 	dead atomic.Bool // the run has failed
-	// faultEdges counts the starts and ends of faults. It is odd from a start until the cluster is healthy again.
-	faultEdges atomic.Int64
 
 	mu      sync.Mutex
 	nodes   []*node        // those that belong to the cluster: present

@@ -251,7 +251,6 @@ func (t *torture) oneFault(ctx context.Context) error {
 	f.hold(500*time.Millisecond, 2500*time.Millisecond)
 	w := t.meter.open()
 	begin := time.Now()
-	t.c.faultEdges.Add(1)
 	err := k.strike(f)
 	if healed := t.c.heal(); err == nil {
 		err = healed
@@ -261,7 +260,6 @@ func (t *torture) oneFault(ctx context.Context) error {
 			err = unwell
 		}
 	}
-	t.c.faultEdges.Add(1)
 	n := t.meter.close(w)
 	say("  %-16s %5.1f s, without writes %4.1f s, without reads %4.1f s, %d unknown: %s", k.name, time.Since(begin).Seconds(),
 		n.LongestNoWrite.Seconds(), n.LongestNoRead.Seconds(), n.UnknownWrites, strings.Join(notes(), "; "))

@@ -39,6 +39,7 @@ type stockWork struct {
 
 	mu     sync.Mutex
 	grants []stockGrant
+	claims map[string]stockClaim // by the value of their keys
 	// authors has the user who made each revision, for the acknowledged puts.
 	authors map[int64]string
 	count   stockCount
@@ -78,7 +79,7 @@ func (k *link) context() context.Context {
 }
 
 func startStock(l *load, seed uint64) (*stockWork, error) {
-	work := &stockWork{l: l, authors: map[int64]string{}}
+	work := &stockWork{l: l, authors: map[int64]string{}, claims: map[string]stockClaim{}}
 	for i := range stockConnections {
 		conn, err := work.connect(i)
 		if err != nil {
@@ -94,6 +95,8 @@ func startStock(l *load, seed uint64) (*stockWork, error) {
 		}
 		if i%2 == 0 { // one at each node
 			callers.Go(func() { conn.pipeline(firstID+stockCallers, random(firstID+stockCallers)) })
+		} else {
+			callers.Go(func() { l.every(pipelineBurst*l.pace, conn.claim) })
 		}
 		l.writing.Go(func() {
 			callers.Wait()

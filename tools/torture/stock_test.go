@@ -68,3 +68,28 @@ func TestRepliesThatNoStockClientMayGet(t *testing.T) {
 		}
 	}
 }
+
+func TestJudgeClaims(t *testing.T) {
+	event := func(kind kvpb.Event_Type, value string, revision int64) *kvpb.Event {
+		return &kvpb.Event{Type: kind, Kv: &kvpb.KeyValue{Key: []byte(stockLock + "/" + value), Value: []byte(value), CreateRevision: revision, ModRevision: revision}}
+	}
+	events := []*kvpb.Event{event(kvpb.Event_PUT, "a", 2), event(kvpb.Event_PUT, "b", 3), event(kvpb.Event_DELETE, "a", 4)}
+	held := func(revision int64) stockClaim {
+		return stockClaim{response: &kvpb.LockResponse{Held: true, Fence: 3, Revision: revision}}
+	}
+	for name, c := range map[string]struct {
+		claim stockClaim
+		more  []*kvpb.Event
+		right bool
+	}{
+		"it holds the lock in its turn": {claim: held(4), right: true},
+		"its outcome is unknown":        {claim: stockClaim{err: api.Errorf(api.KindTimeout, "x")}, right: true},
+		"it holds the lock too early":   {claim: held(3)},
+		"it was refused":                {claim: stockClaim{err: api.Errorf(api.KindUnavailable, "x")}},
+		"it has joined twice":           {claim: held(4), more: []*kvpb.Event{event(kvpb.Event_PUT, "b", 5)}},
+	} {
+		if err := judgeClaims(map[string]stockClaim{"b": c.claim}, append(events, c.more...)); (err == nil) != c.right {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

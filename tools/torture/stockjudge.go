@@ -27,12 +27,15 @@ type stockGrant struct {
 	err error
 }
 
-// judge checks what the linearizability check does not see: authors and lease grants.
+// judge checks what the linearizability check does not see: authors, locks and lease grants.
 func (work *stockWork) judge() error {
 	if len(work.l.rec.ops) > busyPhase && len(work.authors) == 0 {
 		return errors.New("no put was acknowledged")
 	}
 	if err := judgeAuthors(work.authors, work.l.col.events); err != nil {
+		return err
+	}
+	if err := judgeClaims(work.claims, work.l.col.events); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healPatience)
@@ -106,6 +109,7 @@ type stockCount struct {
 	Refused       int `json:"refused"`
 	Unknown       int `json:"unknown"`
 	Grants        int `json:"lease_grants"`
+	Claims        int `json:"lock_requests"`
 	OrderedBursts int `json:"ordered_bursts"`
 	// Slow counts the writes that were acknowledged after slowWrite or later.
 	Slow int `json:"acknowledged_slowly"`
@@ -138,11 +142,12 @@ func (c *stockCount) add(more stockCount) {
 	c.Refused += more.Refused
 	c.Unknown += more.Unknown
 	c.Grants += more.Grants
+	c.Claims += more.Claims
 	c.OrderedBursts += more.OrderedBursts
 	c.Slow += more.Slow
 }
 
 func (c stockCount) String() string {
-	return fmt.Sprintf("%d writes acknowledged (%d after %v or more, %d without their results), %d refused, %d unknown; %d lease grants; %d bursts in order",
-		c.Acknowledged, c.Slow, slowWrite, c.Omitted, c.Refused, c.Unknown, c.Grants, c.OrderedBursts)
+	return fmt.Sprintf("%d writes acknowledged (%d after %v or more, %d without their results), %d refused, %d unknown; %d lease grants; %d requests for a lock; %d bursts in order",
+		c.Acknowledged, c.Slow, slowWrite, c.Omitted, c.Refused, c.Unknown, c.Grants, c.Claims, c.OrderedBursts)
 }

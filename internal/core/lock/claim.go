@@ -97,6 +97,18 @@ func (c *Claim) Applied(res mvcc.Result) (err error) {
 	return err
 }
 
+// Resume finds the contender of an earlier attempt whose message id the store has forgotten, and reports whether it is still in the
+// queue. That needs a request that grants its lease, because only then does the lease belong to this request alone.
+func (c *Claim) Resume(p *mvcc.Published) bool {
+	key := Key(c.ask.Name, c.ask.Lease)
+	kv, err := find(p, Look{Name: c.ask.Name, Key: key})
+	if !c.granted || err != nil || kv == nil {
+		return false
+	}
+	c.todo, c.again, c.place = nil, true, &kvpb.LockResponse{Key: key, Fence: kv.CreateRevision, Lease: c.ask.Lease}
+	return true
+}
+
 // Wait returns the Wait with which the contender waits to reach the front of the lock's queue. term is the leader's term, and
 // until is the deadline.
 func (c *Claim) Wait(term uint64, until int64, tag any) *Wait {

@@ -26,16 +26,13 @@ func (s *solo) follow(term uint64) {
 // requests are what the effects told of requests since the last call.
 func (s *solo) requests() []string {
 	var all []string
-	for _, p := range s.passes {
-		all = append(all, fmt.Sprintf("%v to %d", p.Tag, p.To))
-	}
 	for _, r := range s.refused {
 		all = append(all, fmt.Sprintf("%v %s", r.Tag, api.KindOf(r.Err)))
 	}
 	for _, p := range s.expired {
 		all = append(all, fmt.Sprintf("%v unknown", p.Tag))
 	}
-	s.passes, s.refused, s.expired = nil, nil, nil
+	s.refused, s.expired = nil, nil
 	slices.Sort(all) // they have no order
 	return all
 }
@@ -47,7 +44,7 @@ func (s *solo) want(what string, want ...string) {
 	}
 }
 
-// An election is a short wait: what came before it goes to the leader.
+// A node that does not lead refuses, so that the relay of the client keeps the order of its writes.
 func TestRequestsWaitForALeader(t *testing.T) {
 	s := newSolo(t, 1, 2, 3)
 	s.put("a", 5000)
@@ -57,10 +54,10 @@ func TestRequestsWaitForALeader(t *testing.T) {
 	s.put("c", 5000)
 	s.follow(5)
 	s.step(1)
-	s.want("once node 2 leads", "a to 2", "b to 2", "c to 2")
+	s.want("once node 2 leads", "a no_leader", "b no_leader", "c no_leader")
 	s.put("d", 5000)
 	s.step(1)
-	s.want("while node 2 leads", "d to 2")
+	s.want("while node 2 leads", "d no_leader")
 }
 
 // The member that is elected itself carries out what waited, once.
@@ -123,50 +120,40 @@ func TestTooManyWaitForALeader(t *testing.T) {
 	s.want("too many", "small overloaded")
 }
 
-// A request that may have been carried out is not repeated, and one that another node
-// passed on goes no further.
-func TestPassedOnce(t *testing.T) {
-	for outcome, want := range map[PassOutcome][]string{
-		PassAnswered:  nil,
-		PassUnreached: {"a no_leader"},
-		PassSilent:    {"a unknown"},
-		PassMoved:     {"a unavailable"},
-	} {
-		s := newSolo(t, 1, 2, 3)
-		s.follow(5)
-		s.put("a", 5000)
-		s.step(1)
-		p := s.passes[0]
-		s.want("passed on", "a to 2")
-		s.in.Calls = append(s.in.Calls, func() { s.member.Passed(p, outcome) })
-		s.step(1)
-		s.want(fmt.Sprintf("outcome %d", outcome), want...)
+// A write that was sent for another term could overtake those that its relay has repeated since.
+func TestWriteIsProposedOnlyInItsTerm(t *testing.T) {
+	s := newSolo(t, 1)
+	s.lead()
+	s.settle()
+	for key, term := range map[string]uint64{"current": s.role.Term, "other": s.role.Term + 1} {
+		s.put(key, 5000)
+		s.in.Proposals[len(s.in.Proposals)-1].Term = term
 	}
-	s := newSolo(t, 1, 2, 3)
-	s.follow(5)
-	s.put("a", 5000)
-	s.in.Proposals[0].Passed = true
-	s.step(1)
-	s.want("from another node", "a no_leader")
+	s.settle()
+	s.want("in another term", "other no_leader")
+	if !slices.Contains(s.told, "answer current at revision 2") {
+		t.Errorf("told %q", s.told)
+	}
 }
 
-// Requests that may wait at the leader leave room for the others.
-func TestTooManyPassedOn(t *testing.T) {
+// Its relay waits for the refusal before it sends later writes to the next leader.
+func TestHeldWriteIsRefusedWhenItsTermEnds(t *testing.T) {
 	s := newSolo(t, 1, 2, 3)
-	s.follow(5)
+	s.campaignOf(5)
 	s.step(1)
-	r := Request{Tag: "long", Deadline: s.now + 60_000*millisecond}
-	s.in.Leads = slices.Repeat([]Request{r}, waitsPassedMax+1)
+	s.put("ordered", 5000)
+	s.in.Proposals[0].Term = 5
+	s.put("other", 5000)
 	s.step(1)
-	first := s.passes[0]
-	if got := s.requests(); len(got) != waitsPassedMax+1 || got[0] != "long overloaded" || got[1] != "long to 2" {
-		t.Errorf("%d told, the first %q", len(got), got[:2])
-	}
-	s.put("short", 1000)
+	s.want("in its term")
+	s.campaignOf(6)
 	s.step(1)
-	s.want("beside them", "short to 2")
-	s.in.Calls = append(s.in.Calls, func() { s.member.Passed(first, PassAnswered) })
-	s.in.Leads = []Request{r}
-	s.step(1)
-	s.want("after one was answered", "long to 2")
+	s.want("in the next term", "ordered no_leader")
+}
+
+// campaignOf has node 2 ask for votes in a term, as after a handover.
+func (s *solo) campaignOf(term uint64) {
+	kind, from, to := raftpb.MsgVote, uint64(2), uint64(1)
+	vote := &raftpb.Message{Type: &kind, From: &from, To: &to, Term: &term, Context: []byte("CampaignTransfer")}
+	s.in.Frames = append(s.in.Frames, Frame{From: from, Msgs: []*raftpb.Message{vote}})
 }

@@ -47,9 +47,7 @@ type Member struct {
 	now    int64 // of the last step
 	holder holder
 	// What the next Effects tell of requests.
-	passes     []Pass
-	refusals   []Refused
-	unanswered []replica.Proposal
+	refusals []Refused
 }
 
 // Inputs are what came in since the last step.
@@ -109,13 +107,9 @@ type Effects struct {
 	// Unused is a received state that is to be thrown away.
 	Unused store.Incoming
 	// Reads wait for the state; see Waiting.
-	Reads []replica.ReleasedReads
-	// Pass are requests for the leader, to be sent to it. Each is followed by
-	// Member.Passed.
-	Pass    []Pass
+	Reads   []replica.ReleasedReads
 	Refused []Refused
-	// Expired were proposed, here or by the leader that they were passed on to, and
-	// saw no outcome in time: it is unknown.
+	// Expired were proposed, and saw no outcome in time: it is unknown.
 	Expired []replica.Proposal
 	// RefusedReads are as in replica.Effects.
 	RefusedReads []replica.Read
@@ -134,7 +128,6 @@ func New(cfg replica.Config, opened Applied, now int64) (*Member, error) {
 // Step takes inputs at a time of the owner's monotonic clock, in nanoseconds.
 func (m *Member) Step(now int64, in Inputs) {
 	r := m.Replica
-	m.notePause(now)
 	m.now = now
 	r.Advance(now)
 	m.Leases.advance(now)
@@ -216,8 +209,8 @@ func (m *Member) Effects() Effects {
 	for _, rf := range m.Leases.refused(from.Refused) {
 		m.refuse(rf)
 	}
-	e.Pass, e.Refused, e.Expired = m.passes, m.refusals, append(m.Leases.unknown(from.Expired), m.unanswered...)
-	m.passes, m.refusals, m.unanswered = nil, nil, nil
+	e.Refused, e.Expired = m.refusals, m.Leases.unknown(from.Expired)
+	m.refusals = nil
 	if from.Append != nil {
 		m.append(&e, from.Append)
 	}

@@ -37,7 +37,6 @@ type solo struct {
 	role    replica.Role
 	told    []string // what Apply told
 
-	passes  []Pass
 	refused []Refused
 	expired []replica.Proposal
 }
@@ -92,7 +91,7 @@ func (s *solo) step(millis int64) {
 		if e.Unused != nil {
 			s.unused = append(s.unused, e.Unused)
 		}
-		s.passes, s.refused, s.expired = append(s.passes, e.Pass...), append(s.refused, e.Refused...), append(s.expired, e.Expired...)
+		s.refused, s.expired = append(s.refused, e.Refused...), append(s.expired, e.Expired...)
 		for _, rel := range e.Reads {
 			for _, rd := range rel.Reads {
 				s.told = append(s.told, fmt.Sprintf("read %v of term %d", rd.Tag, rd.Term))

@@ -6,7 +6,7 @@ package mutant
 var All = []Bug{
 	AckBeforeSync, VoteNotSynced, LogNotSynced, ReadWithoutQuorum, ReadBeforeOwnTerm, QuestionIsQuorum,
 	ReadFromOldRound, LateRoundIgnored,
-	ReadBeforeApplied, AppendPasses, PassedAgain, ConfOfTheLog, LostDiskVotes, TermOfOthers, TruncateBeyondCheckpoint,
+	ReadBeforeApplied, AppendPasses, OvertakenRepeated, ConfOfTheLog, LostDiskVotes, TermOfOthers, TruncateBeyondCheckpoint,
 	CheckpointBeforeSync, DiscardBeforeCheckpoint, ApplyTwice, DedupForgotten, FloorIgnored, OldLoginServed,
 	RevisionFromKeys, PublishEarly, PrevFromEntry, ReadCompactedInTxn, TrimCompacted,
 	SkipCompactedDeletes, ExpireAnyGeneration, FenceIgnored, HotKeepsDeleted, LeaseClockRuns, LeaseClockLeaps,

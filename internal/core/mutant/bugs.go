@@ -26,8 +26,8 @@ const (
 	// AppendPasses: what confirms earlier entries goes out before they are
 	// written, where it needs no write of its own.
 	AppendPasses Bug = "append-passes"
-	// PassedAgain: a request that a leader did not answer is passed on again.
-	PassedAgain Bug = "passed-again"
+	// OvertakenRepeated: a relay repeats a write although a later one of its connection has taken effect.
+	OvertakenRepeated Bug = "overtaken-repeated"
 	// ConfOfTheLog: a node takes the members that its log began with for those of today,
 	// as it starts and in the snapshots that it sends.
 	ConfOfTheLog Bug = "conf-of-the-log"

@@ -16,10 +16,11 @@ type Proposal struct {
 	// there is.
 	Sender   string
 	Priority Priority
-	// Client: a client waits for it, so that it may wait for a leader, or be passed
-	// on to one. Passed: another node has passed it on. Both are for the owner.
-	Client, Passed bool
-	Tag            any // the owner's, handed back untouched
+	// Term, if not 0, is the only term in which the owner may propose it.
+	Term uint64
+	// Client: a client waits for it, so that it may wait for a leader. That is for the owner.
+	Client bool
+	Tag    any // the owner's, handed back untouched
 }
 
 // Priority is a request's class of service.

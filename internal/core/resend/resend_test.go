@@ -3,52 +3,77 @@ package resend
 import (
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 const start = int64(time.Hour)
 
+func after(d time.Duration) int64 { return start + int64(d) }
+
+func allReachable(string) bool { return true }
+
+// followerOfB returns the queue of the node a, whose leader is b.
+func followerOfB() *Queue[string] {
+	q := New[string]("a", 0)
+	q.Follow(start, "b", 1)
+	return q
+}
+
+func newCall(name string) *Call[string] {
+	return &Call[string]{Request: name, Timeout: 4 * time.Second, LeaderWait: 2 * time.Second}
+}
+
+// sent returns the names of the calls that are sent at a time.
+func sent(q *Queue[string], now int64) (names []string) {
+	for _, a := range q.Send(now) {
+		names = append(names, a.Request)
+	}
+	return names
+}
+
 // One request is sent to the leader b at the start. Something then happens to that leader, and the request gets no answer.
 func TestWhenACallIsGivenUp(t *testing.T) {
-	elect := func(q *Queue[int]) { q.Follow(start, "c", 2) }
+	elect := func(q *Queue[string]) { q.Follow(start, "c", 2) }
+	lose := func(q *Queue[string]) { q.Follow(start, "", 2) }
+	answer := func(o Outcome) func(*Queue[string]) { return func(q *Queue[string]) { q.Answered(start, 1, o, 0) } }
 	for name, c := range map[string]struct {
-		kept, down bool
-		event      func(*Queue[int])
-		after      time.Duration
-		want       Verdict
+		idempotent, waits, down bool
+		event                   func(*Queue[string])
+		after                   time.Duration
+		want                    Verdict
 	}{
 		"the leader fails":                     {down: true, event: elect, after: Grace, want: Unknown},
 		"the leader hands over, and is silent": {event: elect, after: 74 * time.Second, want: Unknown},
-		"the leader restarts at once": {after: Grace, want: Unknown, event: func(q *Queue[int]) {
+		"the leader restarts at once": {after: Grace, want: Unknown, event: func(q *Queue[string]) {
 			q.Disconnected(start, "b")
 			elect(q)
 		}},
-		"the leader fails, and has no successor": {kept: true, down: true, after: 2 * time.Second, want: Unknown, event: func(q *Queue[int]) { q.Follow(start, "", 2) }},
-		"the route is replaced":                  {kept: true, after: 2 * time.Second, want: Unknown, event: func(q *Queue[int]) { q.Disconnected(start, "b") }},
-		"a running leader refuses":               {kept: true, after: Grace, want: NoLeader, event: func(q *Queue[int]) { q.Answered(start, 1, NotLeader) }},
-		"the leader was gone already":            {kept: true, down: true, after: 2 * time.Second, want: NoLeader, event: func(q *Queue[int]) { q.Answered(start, 1, NotLeader) }},
-		"the results are lost with the leader": {kept: true, down: true, after: Grace, want: WithoutResults, event: func(q *Queue[int]) {
+		"the leader fails, and has no successor": {idempotent: true, down: true, event: lose, after: 2 * time.Second, want: Unknown},
+		"a waiter's node is cut off":             {idempotent: true, waits: true, down: true, event: lose, after: 4 * time.Second, want: Unknown},
+		"the route is replaced":                  {after: 2 * time.Second, want: Unknown, event: func(q *Queue[string]) { q.Disconnected(start, "b") }},
+		"the leader defers it":                   {event: answer(Deferred), after: 2 * time.Second, want: NoEffect},
+		"the results are lost with the leader": {idempotent: true, down: true, after: Grace, want: WithoutResults, event: func(q *Queue[string]) {
 			elect(q)
 			q.Send(start)
-			q.Answered(start, 2, Omitted)
+			q.Answered(start, 2, Omitted, 0)
 		}},
-		"a wait is interrupted": {kept: true, after: Grace, want: Unknown, event: func(q *Queue[int]) { q.Answered(start, 1, Interrupted) }},
+		"a request is interrupted": {idempotent: true, event: answer(Interrupted), after: 2 * time.Second, want: Unknown},
+		"a waiter is interrupted":  {idempotent: true, waits: true, event: answer(Interrupted), after: 4 * time.Second, want: Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q, call := New[int]("a", 0), &Call[int]{}
-			if c.kept {
-				call.RepeatUntil = start + int64(4*time.Second)
-			}
-			q.Follow(start, "b", 1)
+			q, call := followerOfB(), newCall("")
+			call.Idempotent, call.Waits = c.idempotent, c.waits
 			q.Add(start, call)
 			q.Send(start)
 			c.event(q)
 			reachable := func(node string) bool { return node != "b" || !c.down }
-			for _, now := range []int64{start, start + int64(c.after) - 1} {
+			for _, now := range []int64{start, after(c.after) - 1} {
 				if ended, _ := q.Expire(now, reachable); len(ended) > 0 {
 					t.Fatalf("it ends after %v", time.Duration(now-start))
 				}
 			}
-			if ended, _ := q.Expire(start+int64(c.after), reachable); len(ended) != 1 || ended[0].Verdict != c.want {
+			if ended, _ := q.Expire(after(c.after), reachable); len(ended) != 1 || ended[0].Verdict != c.want {
 				t.Errorf("ended: %+v", ended)
 			}
 		})
@@ -57,33 +82,52 @@ func TestWhenACallIsGivenUp(t *testing.T) {
 
 // A leader that was only out of sight for a while still answers a lock's waiter.
 func TestCallOutlastsAShortSilence(t *testing.T) {
-	q := New[int]("a", 0)
-	q.Follow(start, "b", 1)
-	q.Add(start, &Call[int]{RepeatUntil: start + int64(time.Minute)})
+	q := followerOfB()
+	q.Add(start, &Call[string]{Idempotent: true, Timeout: time.Minute, LeaderWait: 2 * time.Second})
 	q.Send(start)
 	q.Follow(start, "", 1)
 	q.Expire(start, func(string) bool { return false })
-	q.Follow(start+int64(time.Second), "b", 1)
-	q.Expire(start+int64(30*time.Second), func(string) bool { return true })
-	if _, again := q.Send(start + int64(30*time.Second)); len(again) > 0 {
-		t.Error("the request is sent to the same leader again")
-	}
-	if _, verdict := q.Answered(start+int64(30*time.Second), 1, Succeeded); verdict != Answer {
-		t.Errorf("the verdict is %d", verdict)
-	}
+	q.Follow(after(time.Second), "b", 1)
+	q.Expire(after(30*time.Second), allReachable)
+	must.Equal(t, len(sent(q, after(30*time.Second))), 0)
+	_, verdict := q.Answered(after(30*time.Second), 1, Succeeded, 0)
+	must.Equal(t, verdict, Answer)
+}
+
+// The answer may have been lost with the route, although the leader stays.
+func TestWaiterIsSentAgainOnANewRoute(t *testing.T) {
+	q := followerOfB()
+	q.Add(start, &Call[string]{Request: "waiter", Idempotent: true, Waits: true, Timeout: time.Minute, LeaderWait: 2 * time.Second})
+	q.Send(start)
+	q.Disconnected(start, "b")
+	q.Expire(after(10*time.Second), func(string) bool { return false })
+	must.Equal(t, len(sent(q, after(10*time.Second))), 0)
+	q.Expire(after(11*time.Second), allReachable)
+	must.DeepEqual(t, sent(q, after(11*time.Second)), []string{"waiter"})
 }
 
 func TestWithoutALeader(t *testing.T) {
-	q, reachable := New[string]("a", 0), func(string) bool { return true }
-	q.Add(start, &Call[string]{Request: "patient", RepeatUntil: start + int64(4*time.Second)})
-	q.Add(start, &Call[string]{Request: "hasty", RepeatUntil: start + int64(time.Second)})
-	q.Add(start, &Call[string]{Request: "not kept"})
-	if to, attempts := q.Send(start); to != "a" || len(attempts) != 1 || attempts[0].Request != "not kept" {
-		t.Fatalf("%s gets %+v", to, attempts)
-	}
+	q, hasty := New[string]("a", 0), newCall("hasty")
+	hasty.Timeout = time.Second
+	q.Add(start, newCall("patient"))
+	q.Add(start, hasty)
+	must.Equal(t, len(sent(q, start)), 0)
 	for i, want := range []string{"hasty", "patient"} {
-		if ended, _ := q.Expire(start+int64(i+1)*int64(time.Second), reachable); len(ended) != 1 || ended[0].Request != want || ended[0].Verdict != NoLeader {
+		if ended, _ := q.Expire(after(time.Duration(i+1)*time.Second), allReachable); len(ended) != 1 || ended[0].Request != want || ended[0].Verdict != NoEffect {
 			t.Fatalf("after %d s: %+v", i+1, ended)
 		}
 	}
+}
+
+func TestIDIsAddedOnlyForAnotherNode(t *testing.T) {
+	q, c := New[string]("a", 0), newCall("")
+	c.MayAddID = true
+	q.Follow(start, "a", 1)
+	q.Add(start, c)
+	must.Equal(t, q.Send(start)[0].AddID, false)
+	q.Answered(start, 1, Deferred, 0)
+	q.Follow(start, "b", 2)
+	must.Equal(t, q.Send(start)[0].AddID, true)
+	q.Follow(start, "c", 3)
+	must.Equal(t, q.Send(start)[0].AddID, false)
 }

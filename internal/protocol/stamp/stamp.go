@@ -13,13 +13,21 @@ import (
 	"strings"
 )
 
-// Header carries a Stamp when a node forwards a request. A client that sets this header itself can only make its request look
+// Header carries a Stamp when a node passes a request on. A client that sets this header itself can only make its request look
 // older.
 const Header = "Request-Stamp"
 
-// HeaderTerm carries the Raft term for whose leader a node has sent a batch of ordered writes. A later leader refuses the batch,
-// which could otherwise overtake one that the former leader has refused.
+// HeaderTerm carries the Raft term for whose leader a node has sent a message with writes. A later leader refuses them, because they
+// could otherwise overtake those that the former leader has refused.
 const HeaderTerm = "Request-Term"
+
+// TermOf returns the value of HeaderTerm, or 0.
+func TermOf(header map[string][]string) uint64 {
+	if v := header[HeaderTerm]; len(v) > 0 {
+		return number(v[0])
+	}
+	return 0
+}
 
 // Stamp is what a node knew when it read a request from its client. A field that is 0 is unknown, and is not checked.
 type Stamp struct {

@@ -84,10 +84,6 @@ func (s Scale) PartitionTick() time.Duration { return s.patient() / 4 }
 // AuthBarrier is how long an unreachable member delays events after authentication is enabled.
 func (s Scale) AuthBarrier() time.Duration { return 3 * s.patient() }
 
-// Pause is how long a node's process must have been suspended before the node treats the requests that wait in its sockets as
-// possibly outdated. It then does so for the same length of time.
-func (s Scale) Pause() time.Duration { return 3 * s.patient() }
-
 // Survey is how long a gateway waits for the status of one node.
 func (s Scale) Survey() time.Duration { return s.patient() * 3 / 2 }
 

@@ -35,8 +35,8 @@ type Client struct {
 	Ordered bool
 	Rand    *rand.Rand
 
-	// Acknowledged counts the writes that were checked.
-	Acknowledged int
+	// Acknowledged counts the writes that were checked, and Failed the others.
+	Acknowledged, Failed int
 	// newest is the highest revision of the earlier bursts.
 	newest int64
 }
@@ -58,6 +58,7 @@ func (c *Client) check(writes []Write) error {
 	previous := c.newest
 	for i, w := range writes {
 		if w.Revision == 0 {
+			c.Failed++
 			continue
 		}
 		// A delete of a missing key makes no revision, and returns the current one.

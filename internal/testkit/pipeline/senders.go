@@ -13,7 +13,7 @@ import (
 // Native sends puts and deletes of the native protocol. tokens start the key in a subject, and end in a dot.
 func Native(nc *nats.Conn, tokens string) Sender {
 	request := func(w Write) *nats.Msg {
-		m := &nats.Msg{Subject: api.SubjectPut + tokens + w.Key, Header: nats.Header{api.HeaderOrdered: {"true"}}, Data: w.Value}
+		m := &nats.Msg{Subject: api.SubjectPut + tokens + w.Key, Data: w.Value}
 		if w.Value == nil {
 			m.Subject = api.SubjectDelete + tokens + w.Key
 		}

@@ -143,7 +143,7 @@ func (b *bucketClients) otherWrite(key []byte) *command.Command {
 
 func (b *bucketClients) send(c *command.Command, r *request) {
 	if n := b.w.leader(); n != nil && !b.w.ending {
-		n.arrive(func() { n.propose(c, "", false, r) })
+		n.arrive(func() { n.propose(c, r) })
 	}
 }
 

@@ -29,6 +29,8 @@
 //     exact or refused.
 //   - A write applies once, however late its copies arrive, and only while the
 //     password with which it was sent is valid.
+//   - The acknowledged writes of a client that pipelines them take effect once and in their order,
+//     and one that it is told had no effect has none. Requests pass the rules of internal/core/resend.
 //   - A bucket skips a write only for a duplicate id of its own window and lifetime.
 //     A purge removes exactly the older keys, and a new bucket has none. Every deletion
 //     and purge finishes, even if its client stops and another bucket is purged all the time.

@@ -101,6 +101,9 @@ func (j *judge) applied(n *node, e mvcc.Entry, a *mvcc.Applied, after state) {
 	for _, ev := range a.Events {
 		j.event(ev)
 	}
+	if j.w.pipelines != nil {
+		j.w.pipelines.committed(e, a)
+	}
 	if j.w.delayed != nil {
 		j.w.delayed.committed(e, a)
 	}

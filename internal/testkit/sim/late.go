@@ -79,7 +79,7 @@ func (l *lateRequests) evict() {
 			l.floor = max(floor, p.OldestFloor())
 		}
 		if c := p.ForgetIDs(evictable); c != nil {
-			n.arrive(func() { n.propose(c, "", false, unheard()) })
+			n.arrive(func() { n.propose(c, unheard()) })
 		}
 	}
 	l.w.after(100*ms, l.evict)
@@ -106,7 +106,7 @@ func (l *lateRequests) changePassword() {
 		}
 	}
 	c := &command.Command{Op: &command.Command_Auth{Auth: &kvpb.AuthChangeRequest{Changes: changes}}}
-	n.arrive(func() { n.propose(c, "", false, unheard()) })
+	n.arrive(func() { n.propose(c, unheard()) })
 }
 
 // write logs in at a node and sends up to three attempts of a write, again and again. Each attempt gets the floor of
@@ -134,17 +134,17 @@ func (l *lateRequests) write() {
 	}
 }
 
-// send delivers an attempt to any node, sometimes much later.
+// send delivers an attempt to the node that leads now, sometimes much later.
 func (l *lateRequests) send(data []byte, msgID string) {
 	w := l.w
-	n, delay := w.nodes[w.rng.IntN(len(w.nodes))], w.between(0, 2)
+	n, delay := cmp.Or(w.leader(), w.nodes[w.rng.IntN(len(w.nodes))]), w.between(0, 2)
 	if w.chance(20) {
 		delay = w.between(0, 4*idRetention.Milliseconds())
 	}
 	w.after(delay, func() {
 		if !w.ending {
 			n.arrive(func() {
-				n.replica.Propose(replica.Proposal{Command: data, MsgID: msgID, Deadline: n.now() + w.patience, Client: true, Tag: unheard()})
+				n.serveWrite(replica.Proposal{Command: data, MsgID: msgID, Client: true, Tag: unheard()}, w.patience)
 			})
 		}
 	})

@@ -39,7 +39,7 @@ var catches = []catch{
 	{mutant.ReadFromOldRound, distantReads, `keys: stale`, 20},
 	{mutant.LateRoundIgnored, staysSlow, `slow cluster: `, 1},
 	{mutant.ReadBeforeApplied, reads, `keys: `, 20},
-	{mutant.PassedAgain, doubledPuts, `keys: `, 40},
+	{mutant.OvertakenRepeated, overtakenWrites, `out of order`, 40},
 	{mutant.ConfOfTheLog, changingMembers, `on the disks of|both lead in term|another state|is at entry`, 10},
 	{mutant.LostDiskVotes, lostDisks, `another state|both lead in term|out of range|on the disks of`, 20},
 	{mutant.TermOfOthers, otherMembers, `is down|out of range`, 20},
@@ -97,7 +97,7 @@ var catches = []catch{
 // calm is a run in which nothing goes wrong, for others to begin with.
 func calm(o *sim.Options) {
 	o.Nodes, o.HarmMillis, o.Faults, o.HealCore = 3, 1000, sim.Weights{}, 0
-	o.KV, o.Watchers, o.Leases, o.Locks, o.Members, o.Retention = 0, 0, 0, 0, 0, 0
+	o.KV, o.Watchers, o.Leases, o.Locks, o.Members, o.Retention, o.Pipelines = 0, 0, 0, 0, 0, 0, 0
 }
 
 func consensus(o *sim.Options) {
@@ -122,11 +122,10 @@ func power(o *sim.Options) {
 	o.Faults = sim.Weights{PowerCut: 1}
 }
 
-// doubledPuts are of clients that stay where they are, over a network that loses answers.
-func doubledPuts(o *sim.Options) {
+// overtakenWrites are pipelined over routes that close, and lose a write while the next one arrives.
+func overtakenWrites(o *sim.Options) {
 	calm(o)
-	o.Millis, o.KV, o.HarmMillis = 20_000, 4, 500
-	o.Faults = sim.Weights{PauseLong: 2, Partition: 1}
+	o.Millis, o.Pipelines, o.NetLoss = 20_000, 1, 10
 }
 
 // changingMembers come and go, and nodes start anew meanwhile.

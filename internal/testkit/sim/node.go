@@ -36,7 +36,7 @@ type node struct {
 	role     replica.Role
 	waiting  member.Waiting
 	locks    *lock.Waits
-	passed   []*forwardedRequest // that may wait for long at the leader
+	relay    *relay
 	time     clockwork
 	schedule stamp.Schedule
 	removals removals.Schedule
@@ -91,7 +91,8 @@ func (n *node) start() {
 	n.up, n.paused, n.role = true, false, replica.Role{}
 	n.in, n.waiting, n.socket, n.held = member.Inputs{}, member.Waiting{}, nil, nil
 	n.log, n.writing, n.todo, n.busy, n.checkpointing, n.receiving = nil, false, nil, false, false, false
-	n.locks, n.passed = lock.NewWaits(), nil
+	n.locks = lock.NewWaits()
+	n.relay = newRelay(n)
 	n.wake = n.w.now
 	n.w.judge.agrees(n)
 	n.net = n.w.net.Join(cluster, n.id, n)
@@ -219,6 +220,7 @@ func (n *node) step() {
 	}
 	n.must(n.damage)
 	n.serveLocks()
+	n.relay.send()
 	n.wake = n.time.when(n.member.Wake())
 }
 
@@ -251,11 +253,10 @@ func (n *node) perform(e member.Effects) {
 	for _, rd := range e.RefusedReads {
 		rd.Tag.(*request).refuse()
 	}
-	for _, p := range e.Pass {
-		n.pass(p)
-	}
 	for _, rf := range e.Refused {
-		rf.Tag.(*request).never()
+		r := rf.Tag.(*request)
+		r.refusal = rf.Err
+		r.never()
 	}
 	for _, p := range e.Expired {
 		p.Tag.(*request).refuse()
@@ -270,11 +271,9 @@ func (n *node) changeRole(role replica.Role) {
 		n.w.report.Leaders++
 	}
 	n.locks.Lead(role)
+	n.relay.queue.Follow(n.now(), nameOf(role.Leader), role.Term)
 	if n.receiver != nil {
 		n.receiver.roleChanged(role.Serving && !was.Serving)
-	}
-	if role.Leader != was.Leader {
-		n.moved()
 	}
 }
 

@@ -133,7 +133,7 @@ func (o *operator) change(c *command.Change) {
 		var fail func()
 		p := &pendingChange{change: c}
 		fail = o.attempt(1500*ms, func(n *node, reply func(func())) {
-			n.ask(0, &request{
+			n.ask(0, false, &request{
 				lead: func(at *node, r *request) {
 					if !w.safeChange(c) {
 						r.refuse()

@@ -51,6 +51,8 @@ type Options struct {
 	Late int64
 	// Buckets is the load of clients that write, purge and delete buckets. They run only together with Late.
 	Buckets int64
+	// Pipelines is the load of clients that pipeline their writes while the leader keeps handing over. They do not run with Late.
+	Pipelines int64
 	// Members says how nodes are added and removed, by one of the constants; 0: not.
 	Members int64
 	// Upgrade says whether the cluster version is raised, and how wall clocks jump, by one
@@ -157,6 +159,7 @@ func Draw(seed uint64, millis int64) Options {
 		o.Buckets = pick(0, 1, 1)
 	}
 	o.DeliveryFaults = pick(0, 1, 5, 20)
+	o.Pipelines = pick(0, 0, 0, 1)
 	return o
 }
 

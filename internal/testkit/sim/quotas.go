@@ -19,7 +19,7 @@ const tenantDir = "/cap/"
 func (w *world) quotas() {
 	if n := w.leader(); n != nil && n.whole() && n.machine.Published().RequireQuotas() == nil {
 		c := w.quotaCommand(n.machine.Published())
-		n.arrive(func() { n.propose(c, "", false, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
+		n.arrive(func() { n.propose(c, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
 	}
 	if !w.ending {
 		w.after(w.between(20, 400), w.quotas)

@@ -41,7 +41,7 @@ func (n *node) proposeRemovalStep() {
 	n.removing = true
 	n.w.report.LeaderSteps++
 	n.call(func() {
-		n.propose(c, "", false, &request{
+		n.propose(c, &request{
 			applied: func(mvcc.Result) { n.later(n.w.between(1, 20), n.proposeRemovalStep) },
 			refuse:  func() { n.removing = false },
 		})
@@ -53,7 +53,7 @@ func (b *bucketClients) abandonPurge() {
 	if n := b.w.leader(); n != nil && capability.GuardedRemovals.In(b.w.roster()) {
 		ask := &kvpb.BucketPurgeRequest{Bucket: b.name, Background: true}
 		n.arrive(func() {
-			n.propose(&command.Command{Op: &command.Command_BucketPurge{BucketPurge: ask}}, "", false, unheard())
+			n.propose(&command.Command{Op: &command.Command_BucketPurge{BucketPurge: ask}}, unheard())
 		})
 	}
 }
@@ -87,7 +87,7 @@ func (j *janitor) act() {
 	default:
 		c.Op = &command.Command_BucketPurge{BucketPurge: &kvpb.BucketPurgeRequest{Bucket: j.name, Filter: []byte(j.dir + "*/temporary"), Background: true}}
 	}
-	n.arrive(func() { n.propose(c, "", false, unheard()) })
+	n.arrive(func() { n.propose(c, unheard()) })
 }
 
 // mayStop reports whether the other buckets' removals have finished, and fails the run if they take too long.

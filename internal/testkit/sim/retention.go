@@ -17,7 +17,7 @@ import (
 func (w *world) retain() {
 	if n := w.leader(); n != nil && n.whole() && n.machine.Published().RequireRetention() == nil {
 		if c := w.retentionCommand(n); c != nil {
-			n.arrive(func() { n.propose(c, "", false, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
+			n.arrive(func() { n.propose(c, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
 		}
 	}
 	if !w.ending {

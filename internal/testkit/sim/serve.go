@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -21,6 +22,7 @@ type request struct {
 	done    func() // a read's
 	refuse  func() // certainly or possibly not applied
 	refused func() // certainly not applied; nil: refuse
+	refusal error  // the member's reason for that, if it has given one
 	// lead is what the leader does where there is no command, and told its answer.
 	lead  func(at *node, r *request)
 	asked member.Request // what lead was called for
@@ -36,27 +38,27 @@ func (r *request) never() {
 	}
 }
 
-// write brings a client's command into the log.
-func (n *node) write(c *command.Command, msgID string, r *request) { n.propose(c, msgID, true, r) }
+// write brings a client's command into the log. The relay takes all such clients for the connections of one user.
+func (n *node) write(c *command.Command, msgID string, r *request) {
+	n.writeFrom(resend.Source{Principal: "user"}, c, msgID, r)
+}
 
-func (n *node) propose(c *command.Command, msgID string, client bool, r *request) {
-	data, err := command.Encode(proto.CloneOf(c), msgID, n.w.principal())
+func (n *node) writeFrom(source resend.Source, c *command.Command, msgID string, r *request) {
+	n.relay.take(&resend.Call[*relayed]{
+		Request: &relayed{request: r, command: c, msgID: msgID}, Source: &source, Bytes: relayedBytes, Idempotent: msgID != "", MayAddID: true,
+	})
+}
+
+// propose brings a command of the node's own into the log, if the node leads.
+func (n *node) propose(c *command.Command, r *request) {
+	data, err := command.Encode(proto.CloneOf(c), "", n.w.principal())
 	n.must(err)
-	n.replica.Propose(replica.Proposal{Command: data, MsgID: msgID, Deadline: n.now() + n.w.patience, Client: client, Tag: r})
+	n.replica.Propose(replica.Proposal{Command: data, Deadline: n.now() + n.w.patience, Tag: r})
 }
 
 // ask has the leader do something for a client; it may take wait longer than others.
-func (n *node) ask(wait int64, r *request) {
-	n.in.Leads = append(n.in.Leads, n.asking(n.now()+n.w.patience+wait, false, r))
-	n.call(func() {})
-}
-
-func (n *node) asking(deadline int64, passed bool, r *request) member.Request {
-	p := replica.Proposal{Deadline: deadline, Client: true, Passed: passed, Tag: r}
-	return member.Request{Proposal: p, Lead: func(q member.Request) {
-		r.asked = q
-		r.lead(n, r)
-	}}
+func (n *node) ask(wait int64, idempotent bool, r *request) {
+	n.relay.take(&resend.Call[*relayed]{Request: &relayed{request: r, wait: wait}, Idempotent: idempotent, Waits: wait > 0})
 }
 
 // read asks for a quorum round: r.done is called once the state is as new as what
@@ -70,20 +72,20 @@ func (n *node) reading(r *request) replica.Read {
 // renew records a renewal and answers after a quorum round that began after it.
 // recorded is when that was.
 func (n *node) renew(id int64, reply func(err error, recorded int64)) {
-	recorded := int64(0)
-	n.ask(0, &request{
+	recordedAt := map[proto.Message]int64{} // by the response of each attempt
+	n.ask(0, true, &request{
 		refuse: func() { reply(lease.ErrNotLeading, 0) },
 		lead: func(at *node, r *request) {
-			recorded = at.w.now
 			var resp *kvpb.LeaseKeepAliveResponse
 			done := func() {
 				at.must(member.Confirm(resp, at.machine.Published()))
 				r.told(resp, nil)
 			}
 			resp = at.member.Renew([]int64{id}, at.now(), at.reading(&request{done: done, refuse: r.refuse}))
+			recordedAt[resp] = at.w.now
 		},
 		told: func(resp proto.Message, _ error) {
-			switch resp.(*kvpb.LeaseKeepAliveResponse).Leases[0].Error {
+			switch recorded := recordedAt[resp]; resp.(*kvpb.LeaseKeepAliveResponse).Leases[0].Error {
 			case "":
 				reply(nil, recorded)
 			case string(api.KindLeaseNotFound):
@@ -98,7 +100,7 @@ func (n *node) renew(id int64, reply func(err error, recorded int64)) {
 // lock puts a contender into the queue and answers when it holds the name or
 // the time to wait is over. refuse: it may or may not be in the queue.
 func (n *node) lock(ask *kvpb.LockRequest, msgID string, reply func(*kvpb.LockResponse, error), refuse func()) {
-	n.ask(ask.WaitMillis*ms, &request{
+	n.ask(ask.WaitMillis*ms, true, &request{
 		refuse: refuse,
 		lead: func(at *node, r *request) {
 			c, err := lock.NewClaim(ask, msgID, auth.Anonymous, "", at.machine.Published().Roster)

@@ -34,7 +34,7 @@ func TestSeeds(t *testing.T) {
 		}
 		o := sim.Draw(s.seed, s.millis)
 		if s.found != "" {
-			o.Upgrade, o.Priority = 0, 0 // as when it was found
+			o.Upgrade, o.Priority, o.Pipelines = 0, 0, 0 // as when it was found
 			if o.Late != 0 {
 				t.Errorf("seed %d no longer has the clients with which it was found", s.seed)
 			}
@@ -58,7 +58,7 @@ func TestSeeds(t *testing.T) {
 	v := reflect.ValueOf(all)
 	for i := range v.NumField() {
 		name := v.Type().Field(i).Name
-		if name == "Rests" || name == "Handovers" || name == "Publishers" { // always 0
+		if name == "Rests" || name == "Publishers" { // always 0
 			continue
 		}
 		if f := v.Field(i); f.Kind() == reflect.Int && f.Int() == 0 {

@@ -39,7 +39,7 @@ func (w *world) upgrade() {
 			w.fail("raising the cluster version: %v", err)
 		}
 		c := &command.Command{Op: &command.Command_Change{Change: change}}
-		n.arrive(func() { n.propose(c, "", false, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
+		n.arrive(func() { n.propose(c, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
 	}
 	if !w.ending {
 		w.after(w.between(100, 500), w.upgrade)

@@ -10,8 +10,10 @@ type Report struct {
 	Revision      int64
 	Writes, Reads int // acknowledged
 	// Of requests for keys: given up without an answer, refused, answered again.
-	GivenUp, Refused, Repeated         int
-	Passed                             int // requests that a node passed on to the leader
+	GivenUp, Refused, Repeated int
+	// Relayed counts the attempts that went to another node, and RelayedTwice the writes with an added id that were recognised as repeats.
+	Relayed, RelayedTwice              int
+	Pipelined, PipelinedFailed         int // pipelined writes: acknowledged, and not
 	Changes                            int // of the members, acknowledged
 	Rejoined, Ended                    int // of nodes that lost their data: began anew, were told to end
 	Grants, Renewals, Expiries         int // acknowledged, acknowledged, applied
@@ -35,7 +37,7 @@ type Report struct {
 	// Commands that the state machine has refused for their id floor, and for their login.
 	ExpiredFloors, OutdatedLogins   int
 	Leaders, Snapshots, Checkpoints int
-	// PreferredCrashes counts the kills of PriorityCrashing. Handovers is always 0.
+	// PreferredCrashes counts the kills of PriorityCrashing. Handovers counts those that come with Options.Pipelines.
 	PreferredCrashes, Handovers int
 	Compactions                 int
 	Retained                    int // compacted versions that the judge has checked

@@ -42,7 +42,7 @@ func (w *world) compact() {
 		if to := p.Revision - w.o.KeepRevisions; to > p.Compacted+w.o.KeepRevisions/10 {
 			c := &command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: to}}}
 			n.arrive(func() {
-				n.propose(c, "", false, &request{applied: func(res mvcc.Result) { w.report.Compactions++ }, refuse: func() {}})
+				n.propose(c, &request{applied: func(res mvcc.Result) { w.report.Compactions++ }, refuse: func() {}})
 			})
 		}
 	}

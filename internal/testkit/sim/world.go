@@ -20,27 +20,28 @@ const (
 
 // world is one run.
 type world struct {
-	o        Options
-	rng      *rand.Rand
-	now      int64
-	seq      uint64
-	agenda   agenda
-	net      *membus.Net
-	nodes    []*node
-	judge    *judge
-	nemesis  *nemesis
-	watching *watching     // nil: nobody watches
-	kv       *kv           // nil: nobody puts and reads
-	operator *operator     // nil: the members stay
-	delayed  *lateRequests // nil: no request outlasts the window of message ids
-	buckets  []*bucketClients
-	pending  []*pendingChange
-	report   Report
-	ids      int64 // the last id given to anything
-	ending   bool  // clients renew nothing and begin nothing any more
-	patience int64 // how long a request may take at a node
-	hash     uint64
-	print    func(string) // nil: nobody wants to know
+	o         Options
+	rng       *rand.Rand
+	now       int64
+	seq       uint64
+	agenda    agenda
+	net       *membus.Net
+	nodes     []*node
+	judge     *judge
+	nemesis   *nemesis
+	watching  *watching     // nil: nobody watches
+	kv        *kv           // nil: nobody puts and reads
+	operator  *operator     // nil: the members stay
+	delayed   *lateRequests // nil: no request outlasts the window of message ids
+	pipelines *pipelines    // nil: nobody pipelines writes
+	buckets   []*bucketClients
+	pending   []*pendingChange
+	report    Report
+	ids       int64 // the last id given to anything
+	ending    bool  // clients renew nothing and begin nothing any more
+	patience  int64 // how long a request may take at a node
+	hash      uint64
+	print     func(string) // nil: nobody wants to know
 }
 
 // group is a kind of clients.
@@ -64,6 +65,7 @@ var groups = []group{
 	{"watches", func(o *Options) int64 { return o.Watchers }, (*world).startWatchers, (*world).endWatches, (*world).checkWatches},
 	{"late requests", (*Options).lateLoad, (*world).startLate, nil, nil},
 	{"buckets", (*Options).bucketLoad, (*world).startBuckets, (*world).endBuckets, nil},
+	{"pipelines", (*Options).pipelineLoad, (*world).startPipelines, nil, nil},
 }
 
 // Run simulates a cluster as o says: first under faults, then healed, until

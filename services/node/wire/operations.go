@@ -59,6 +59,9 @@ func (op *Operation) Lane() Lane {
 	return LaneOther
 }
 
+// Claims reports whether a request puts a contender into the queue of a lock or an election.
+func (op *Operation) Claims() bool { return op.Name == "lock" || op.Name == "campaign" }
+
 type reader func(*Request, *nats.Msg) (headers, error)
 
 // readers has the decoders of the operations whose body is not simply their request message.

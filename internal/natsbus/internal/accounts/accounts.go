@@ -8,6 +8,7 @@ package accounts
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -113,4 +114,17 @@ func ViaLeaf(principal string, h nats.Header) bool {
 	return slices.ContainsFunc(h[server.ClientInfoHdr], func(info string) bool {
 		return strings.Contains(info, `"acc":"`+principal+leafAccountSeparator)
 	})
+}
+
+// LeafAccount returns the account of the leaf link over which a principal's request came, or "" if it came from a client.
+func LeafAccount(principal string, h nats.Header) string {
+	switch {
+	case principal == PrincipalLeaf:
+		return principal
+	case !ViaLeaf(principal, h):
+		return ""
+	}
+	var info server.ClientInfo
+	_ = json.Unmarshal([]byte(h.Get(server.ClientInfoHdr)), &info) // the server has written it
+	return info.Account
 }

@@ -104,7 +104,7 @@ func (t *Table) List() (all []Connection) {
 // reconnects as after a network failure.
 func (t *Table) Disconnect(id uint64) {
 	if t.Publishers.Paused(id) {
-		t.srv.Warnf("closing a paused publisher: the KeyValue writes in its socket are lost")
+		t.srv.Warnf("closing a paused publisher: the writes in its socket are lost")
 	}
 	_ = t.srv.DisconnectClientByID(id)
 }

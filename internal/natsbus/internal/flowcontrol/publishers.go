@@ -23,6 +23,9 @@ const (
 	// unansweredMax is the number of unanswered messages above which a KeyValue client is assumed to be publishing writes without
 	// a reply subject.
 	unansweredMax = 32
+	// nativeUnansweredMax is the same for any other client. It is larger, because one connection of a program may wait for many
+	// locks, and must renew its leases meanwhile.
+	nativeUnansweredMax = 1024
 	// publisherReadBytes limits each read from a client that publishes writes without a reply subject. That bounds how much each
 	// such client can add to a full queue.
 	publisherReadBytes = 4 << 10
@@ -37,7 +40,7 @@ const (
 	keepAliveFor = 3 * leafPauseMax
 )
 
-// Publishers pauses the senders of plain KeyValue writes, which are writes without a reply subject, while the node has many
+// Publishers pauses the senders of plain writes, which are writes without a reply subject, while the node has many
 // unfinished ones. Further writes then wait in the senders' sockets. They cannot be refused instead, because without a reply they
 // would be silently lost.
 type Publishers struct {
@@ -123,6 +126,9 @@ func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 //   - Many of its messages are unanswered. This finds slow publishers.
 //   - Its last message that spanned two socket reads was a write without a reply subject. This finds publishers that also
 //     subscribe, or that send large values.
+//
+// The server does not tell whether a client's last message went to the native API. So a client also counts as a publisher if such a
+// message was a native write without a reply subject, or if very many of its messages are unanswered.
 type Throttle struct {
 	all       *Publishers
 	id        uint64
@@ -130,9 +136,9 @@ type Throttle struct {
 	lastRoute func() []byte
 
 	// These fields describe the client's traffic since the node last had no unfinished writes without a reply subject.
-	counting            bool
-	balance, unanswered int64 // balance is the number of messages from the client minus those to it
-	splitPlain          bool
+	counting                bool
+	balance, unanswered     int64 // balance is the number of messages from the client minus those to it
+	splitPlain, splitNative bool
 }
 
 // Of returns the Throttle for a client that is logging in.
@@ -143,7 +149,7 @@ func (p *Publishers) Of(c server.ClientAuthentication) *Throttle {
 // publishes reports whether the node has a backlog of writes without a reply subject, and this client seems to add to it.
 func (c *Throttle) publishes(m natsx.Partial) bool {
 	if m.Failed() || c.all.backlog() == 0 {
-		c.counting, c.unanswered, c.splitPlain = false, 0, false
+		c.counting, c.unanswered, c.splitPlain, c.splitNative = false, 0, false, false
 		return false
 	}
 	received, delivered, _ := c.count()
@@ -153,7 +159,11 @@ func (c *Throttle) publishes(m natsx.Partial) bool {
 	c.counting, c.balance = true, received-delivered
 	if m.Size() > 0 {
 		c.splitPlain = m.Reply() == "" && bytes.Contains(m.Subject(), []byte("$KV."))
-		return c.splitPlain
+		c.splitNative = m.Reply() == "" && bytes.HasPrefix(m.Subject(), []byte("kv."))
+		return c.splitPlain || c.splitNative
+	}
+	if c.splitNative || c.unanswered > nativeUnansweredMax {
+		return true
 	}
 	// Only the subjects of the KeyValue API begin with $.
 	return (c.splitPlain || c.unanswered > unansweredMax) && bytes.HasPrefix(c.lastRoute(), []byte("$"))

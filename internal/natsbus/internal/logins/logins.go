@@ -47,13 +47,14 @@ type Logins struct {
 	Leafs       *leafs.Guard       // set by SetServer
 	Connections *connections.Table // set by SetServer
 
-	cfg      Config
-	srv      *server.Server
-	reloader natsx.Reloader
-	refusals refusalLog
-	expiries expiries
-	prepared chan struct{}                    // closed when clients may enter: see Open
-	route    atomic.Pointer[localroute.Route] // stored under mu
+	cfg           Config
+	srv           *server.Server
+	reloader      natsx.Reloader
+	refusals      refusalLog
+	expiries      expiries
+	prepared      chan struct{}                    // closed when clients may enter: see Open
+	route         atomic.Pointer[localroute.Route] // stored under mu
+	nativeBacklog atomic.Pointer[func() int64]
 
 	protectedLog rate.Sometimes // limits the log of refusals in protected mode
 
@@ -256,7 +257,7 @@ var _ embedded.Authenticator = (*Logins)(nil)
 // SetServer implements embedded.Authenticator.
 func (l *Logins) SetServer(srv *server.Server) {
 	l.srv = srv
-	l.Connections = connections.New(srv, l.plainBacklog)
+	l.Connections = connections.New(srv, l.PlainBacklog)
 	l.Leafs = leafs.NewGuard(srv)
 	l.refusals.Logger, l.refusals.srv = &inboxGuard{l.Leafs, l}, srv
 	natsx.SetLogger(srv, &l.refusals)

@@ -34,7 +34,17 @@ func (l *Logins) serves(subject string) bool {
 	return strings.HasPrefix(subject, "kv.") || accounts.Covered(subject, localroute.Subjects(l.route.Load()))
 }
 
-func (l *Logins) plainBacklog() int64 { return localroute.Backlog(l.route.Load()) }
+// SetNativeBacklog sets the function that returns the bytes of the unfinished native writes without a reply subject.
+func (l *Logins) SetNativeBacklog(bytes func() int64) { l.nativeBacklog.Store(&bytes) }
+
+// PlainBacklog returns the bytes of the unfinished writes without a reply subject, in both APIs.
+func (l *Logins) PlainBacklog() int64 {
+	bytes := localroute.Backlog(l.route.Load())
+	if native := l.nativeBacklog.Load(); native != nil {
+		bytes += (*native)()
+	}
+	return bytes
+}
 
 // extendRoute subscribes the local route (see SetRoute) in a new account, before the account's first client can send a request.
 func (l *Logins) extendRoute(account string) {

@@ -56,6 +56,17 @@ func (i Interest) Of(c server.ClientAuthentication, subject string) bool {
 	return i.any(subject, func(client reflect.Value) bool { return client.UnsafeAddr() == reflect.ValueOf(c).Pointer() })
 }
 
+// Literal reports whether anybody, at any server, subscribes to exactly this subject outside a queue group.
+func (i Interest) Literal(subject string) bool {
+	subs := reflect.ValueOf(i.list.Match(subject)).Elem().Field(indexes().psubs)
+	for n := range subs.Len() {
+		if string(subs.Index(n).Elem().Field(indexes().subject).Bytes()) == subject {
+			return true
+		}
+	}
+	return false
+}
+
 // Copies returns the number of subscriptions that match a subject, including those of other servers.
 func (i Interest) Copies(subject string) int {
 	plain, queued := i.list.NumInterest(subject)
@@ -121,7 +132,7 @@ func (i Interest) QueueMembers(subject string) map[server.ClientAuthentication][
 	return members
 }
 
-type fieldIndexes struct{ psubs, qsubs, client, queue, route, remoteName int }
+type fieldIndexes struct{ psubs, qsubs, client, subject, queue, route, remoteName int }
 
 // indexes locates the fields that are read for every event. A lookup by name would take most of the time.
 var indexes = sync.OnceValue(func() (x fieldIndexes) {
@@ -132,7 +143,7 @@ var indexes = sync.OnceValue(func() (x fieldIndexes) {
 	result := reflect.TypeFor[server.SublistResult]()
 	x.psubs, x.qsubs, x.route = find(result, "psubs"), find(result, "qsubs"), find(clientType(), "route")
 	sub := result.Field(x.psubs).Type.Elem().Elem()
-	x.client, x.queue = find(sub, "client"), find(sub, "queue")
+	x.client, x.subject, x.queue = find(sub, "client"), find(sub, "subject"), find(sub, "queue")
 	x.remoteName = find(clientType().Field(x.route).Type.Elem(), "remoteName")
 	return x
 })

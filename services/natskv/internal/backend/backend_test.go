@@ -1,17 +1,14 @@
 package backend
 
 import (
-	"fmt"
 	"runtime/debug"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -23,172 +20,120 @@ func refusal(kind api.Kind) *nats.Msg {
 	return &nats.Msg{Header: e.Header(), Data: e.Body()}
 }
 
-// start returns a backend, and the requests of the principal 7 that it forwards.
-func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
-	t.Helper()
-	bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: "a", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"})
-	must.OK(t, err)
-	t.Cleanup(bus.Close)
-	conn, err := bus.Delegate()
-	must.OK(t, err)
-	forwarded := make(chan *nats.Msg, 4096)
-	must.OK(t, must.Err(conn.ChanSubscribe(natsbus.As("7")+">", forwarded)))
-	var term atomic.Uint64 // there is always another leader
-	b, err := New(submit, func() uint64 { return term.Add(1) }, conn, 0)
-	must.OK(t, err)
-	return b, forwarded
+func fixedStamp() stamp.Stamp { return stamp.Stamp{Floor: 5, AuthRevision: 3} }
+
+// start returns a backend whose node gets every request.
+func start(serve func(m *nats.Msg, done func(*nats.Msg))) *Backend {
+	return New(func(_ string, m *nats.Msg, done func(*nats.Msg)) bool {
+		serve(m, done)
+		return true
+	}, fixedStamp, nil, 0)
 }
 
-func elsewhere(string, *nats.Msg, func(*nats.Msg)) bool { return false }
+func silent(*nats.Msg, func(*nats.Msg)) {}
 
-func parts(m *nats.Msg) int {
-	var batch kvpb.Batch
-	proto.Unmarshal(m.Data, &batch)
-	return len(batch.Parts)
+func requestOf(sender string) Request {
+	return Request{Principal: "7", Sender: fair.Named(sender), Reply: "_INBOX." + sender + ".1", Subject: api.SubjectBucketWrite, Write: true}
 }
 
-// postpone extends the deadlines of the queued calls.
-func postpone(b *Backend) {
-	for _, s := range b.forwarder.streams {
-		for _, c := range s.waiting {
-			c.deadline = time.Now().Add(time.Hour)
-		}
-	}
-}
-
-func write(b *Backend, key string) <-chan error { return writeAs(b, "writer", key) }
-
-func writeAs(b *Backend, sender, key string) <-chan error {
+func write(b *Backend, sender, key string) <-chan error {
 	done := make(chan error, 1)
-	b.Go(Request{Principal: "7", Sender: fair.Named(sender), Reply: "_INBOX." + sender + ".1", Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
+	b.Go(requestOf(sender), &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
 	return done
 }
 
-func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
-	b, forwarded := start(t, elsewhere)
-	first, second := write(b, "/b/1"), write(b, "/b/2")
-	postpone(b)
-	go b.Run(t.Context())
-	lost := <-forwarded
-	var batch kvpb.Batch
-	proto.Unmarshal(lost.Data, &batch)
-	if len(batch.Parts) != 2 || batch.Parts[0].Header()[api.HeaderMsgID] == nil {
-		t.Fatalf("forwarded %v", &batch)
-	}
-	failed := refusal(api.KindCompareFailed)
-	answers, _ := proto.Marshal(&kvpb.Batch{Parts: []*kvpb.BatchPart{{}, kvpb.NewBatchPart("", failed.Header, failed.Data)}})
-	go func() {
-		for {
-			select {
-			case again := <-forwarded:
-				var repeated kvpb.Batch
-				proto.Unmarshal(again.Data, &repeated)
-				for i, part := range repeated.Parts {
-					if part.Header()[api.HeaderMsgID][0] != batch.Parts[i].Header()[api.HeaderMsgID][0] {
-						t.Error("a write is repeated with another id")
-					}
-				}
-				again.Respond(answers)
-			case <-t.Context().Done():
-				return
-			}
-		}
-	}()
-	if err1, err2 := <-first, <-second; err1 != nil || api.KindOf(err2) != api.KindCompareFailed {
-		t.Fatalf("the writes end with %v and %v", err1, err2)
-	}
-	if n := b.forwarder.bytes.Used(); n != 0 {
-		t.Fatalf("%d bytes are still counted", n)
+func TestWhatIsRetried(t *testing.T) {
+	for name, c := range map[string]struct {
+		subject  string
+		refusal  api.Kind
+		attempts int
+	}{
+		"a read":                           {api.SubjectBucketGet, api.KindTimeout, 2},
+		"a read of an overloaded node":     {api.SubjectBucketGet, api.KindOverloaded, 1},
+		"a change of a bucket":             {api.SubjectBucketSet, api.KindNoLeader, 2},
+		"a change that may be applied":     {api.SubjectBucketSet, api.KindTimeout, 1},
+		"a write, which the relay repeats": {api.SubjectBucketWrite, api.KindNoLeader, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			replies := []*nats.Msg{refusal(c.refusal), {}}
+			b := start(func(_ *nats.Msg, done func(*nats.Msg)) {
+				reply := replies[0]
+				replies = replies[1:]
+				done(reply)
+			})
+			_, err := b.Do(t.Context(), Request{Subject: c.subject, Write: c.subject != api.SubjectBucketGet}, &kvpb.BucketGetRequest{})
+			must.Equal(t, 2-len(replies), c.attempts)
+			must.Equal(t, err == nil, c.attempts == 2)
+			must.Equal(t, b.bytes.Used(), 0)
+		})
 	}
 }
 
-func TestLateAnswerCountsAndTheRestWaits(t *testing.T) {
-	b, forwarded := start(t, elsewhere)
-	var done []<-chan error
-	for i := range inFlightMax + 1 {
-		done = append(done, writeAs(b, fmt.Sprint("writer", i), "/b/1"))
-	}
-	postpone(b)
-	go b.Run(t.Context())
-	first := <-forwarded
-	for m := <-forwarded; m.Reply != first.Reply; m = <-forwarded { // until it is repeated
-		if parts(m) == 1 {
-			t.Fatal("more writes are in flight than the limit")
-		}
-	}
-	answers := &kvpb.Batch{}
-	for range api.MaxBatchParts {
-		answers.Parts = append(answers.Parts, &kvpb.BatchPart{})
-	}
-	body, _ := proto.Marshal(answers)
-	first.Respond(body)
-	must.OK(t, <-done[0])
-	for m := <-forwarded; parts(m) != 1; m = <-forwarded { // the last write
+func TestUnknownOutcomeIsNamed(t *testing.T) {
+	b := start(func(_ *nats.Msg, done func(*nats.Msg)) { done(refusal(api.KindTimeout)) })
+	if err := <-write(b, "writer", "/b/1"); !strings.Contains(err.Error(), "may have taken effect") {
+		t.Fatal(err)
 	}
 }
 
-func TestWriteWithoutIDIsNotRepeated(t *testing.T) {
-	attempts := 0
-	b, _ := start(t, func(_ string, _ *nats.Msg, done func(*nats.Msg)) bool {
-		attempts++
-		done(refusal(api.KindTimeout))
-		return true
-	})
-	go b.Run(t.Context())
-	if err := <-write(b, "/b/1"); attempts != 1 || !strings.Contains(err.Error(), "may have taken effect") {
-		t.Fatalf("%v after %d attempts", err, attempts)
+// Only a write with a client's duplicate id can have an earlier copy, so only that needs the floor of its arrival.
+func TestStampOfAWrite(t *testing.T) {
+	for mayBeRepeat, want := range map[bool]string{false: "0-3", true: "5-3"} {
+		var got string
+		r := requestOf("writer")
+		r.MayBeRepeat = mayBeRepeat
+		start(func(m *nats.Msg, _ func(*nats.Msg)) { got = m.Header.Get(stamp.Header) }).Go(r, &kvpb.BucketWriteRequest{}, nil)
+		must.Equal(t, got, want)
 	}
 }
 
-func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
-	for _, kind := range []api.Kind{api.KindUnauthenticated, api.KindUnknownOperation, api.KindNoSpace, api.KindOverloaded} {
-		var got error
-		c := &call{Write: true, MsgID: "id", unknown: true, done: func(_ *nats.Msg, err error) { got = err }}
-		new(forwarder).settle(c, refusal(kind), nil)
-		if !strings.Contains(got.Error(), "may have taken effect") {
-			t.Errorf("%s: %v", kind, got)
-		}
-	}
+func TestReadGoesToAnotherNode(t *testing.T) {
+	bus := must.In(t).Get(natsbus.StartClient(natsbus.ClientConfig{Name: "a", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"}))
+	t.Cleanup(bus.Close)
+	conn := must.In(t).Get(bus.Delegate())
+	must.In(t).Get(conn.Subscribe(natsbus.As("7")+api.SubjectBucketGet, func(m *nats.Msg) { _ = m.Respond([]byte("elsewhere")) }))
+	b := New(func(string, *nats.Msg, func(*nats.Msg)) bool { return false }, fixedStamp, conn, 0)
+	reply := must.In(t).Get(b.Do(t.Context(), Request{Principal: "7", Subject: api.SubjectBucketGet}, &kvpb.BucketGetRequest{}))
+	must.Equal(t, string(reply.Data), "elsewhere")
+	must.Equal(t, b.bytes.Used(), 0)
+}
+
+func TestExclusiveFunctionRunsBetweenTheWritesOfItsConnection(t *testing.T) {
+	submitted := make(chan func(*nats.Msg), 3)
+	b := start(func(_ *nats.Msg, done func(*nats.Msg)) { submitted <- done })
+	running, finish := make(chan struct{}), make(chan struct{})
+	write(b, "writer", "/b/before")
+	b.Exclusively(requestOf("writer"), 0, func(Request) (*nats.Msg, error) {
+		close(running)
+		<-finish
+		return &nats.Msg{}, nil
+	}, func(*nats.Msg, error) {})
+	last := write(b, "writer", "/b/after")
+	must.Equal(t, len(submitted), 1)
+	must.Equal(t, b.streams[streamKey{"7", "_INBOX.writer"}].exclusive, false)
+	(<-submitted)(&nats.Msg{})
+	<-running
+	must.Equal(t, len(submitted), 0)
+	close(finish)
+	(<-submitted)(&nats.Msg{})
+	must.OK(t, <-last)
 }
 
 func TestBacklogIsBoundedAndShared(t *testing.T) {
-	b, _ := start(t, elsewhere)
-	key := strings.Repeat("k", 1<<20)
-	for range max(forwardedBytesMax, fair.BurstBytes()) >> 20 {
-		write(b, key)
+	b, key := start(silent), strings.Repeat("k", 1<<20)
+	for range max(waitingBytesMax, fair.BurstBytes()) >> 20 {
+		write(b, "writer", key)
 	}
-	if err := <-write(b, key); api.KindOf(err) != api.KindOverloaded {
-		t.Fatal(err)
-	}
-	writeAs(b, "neighbour", key)
-	if next := b.forwarder.dispatch(); len(next) != 2 || next[1].calls[0].Sender.Name != "neighbour" {
-		t.Error("the neighbour's write was refused, or waits behind the backlog")
-	}
+	must.Equal(t, api.KindOf(<-write(b, "writer", key)), api.KindOverloaded)
+	must.Equal(t, len(write(b, "neighbour", key)), 0)
 }
 
 func TestBacklogKeepsItsSizeUnderAMemoryLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(96 << 20))
-	b, _ := start(t, elsewhere)
-	c := &call{body: make([]byte, 10_000)}
-	for i := range forwardedBytesMax / c.size() {
-		if !b.forwarder.admit(c) {
+	b, body := start(silent), make([]byte, 10_000)
+	for i := range waitingBytesMax / (len(body) + callBytes) {
+		if !b.admit(&call{Write: true, body: body}) {
 			t.Fatalf("write %d was refused", i)
 		}
-	}
-}
-
-func TestSmallWritePassesABurstOfOtherConnections(t *testing.T) {
-	b, _ := start(t, elsewhere)
-	const fitting = inFlightBytesMax >> 20
-	for i := range fitting + 2 {
-		writeAs(b, fmt.Sprint("writer", i), strings.Repeat("k", 1<<20))
-	}
-	b.forwarder.dispatch()
-	writeAs(b, fmt.Sprint("writer", fitting), "/b/behind its own large write")
-	for _, key := range []string{"/b/1", "/b/2", strings.Repeat("k", smallCall)} {
-		writeAs(b, "neighbour", key)
-	}
-	if next := b.forwarder.dispatch(); len(next) != 1 || len(next[0].calls) != 2 || next[0].calls[0].Sender.Name != "neighbour" {
-		t.Errorf("%d messages follow, want one with only the neighbour's small writes", len(next))
 	}
 }

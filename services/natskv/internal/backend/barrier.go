@@ -22,32 +22,29 @@ type bucketKey struct{ principal, bucket string }
 
 // streamOf returns the stream (the ordered queue) that a new call belongs in, and records which calls in other streams it must
 // wait for. mu is locked.
-func (f *forwarder) streamOf(c *call) *stream {
-	if !c.ordered() {
-		return &stream{principal: c.Principal}
-	}
+func (b *Backend) streamOf(c *call) *stream {
 	own, shared, bucket := c.connection(), streamKey{principal: c.Principal}, bucketKey{c.Principal, c.Bucket}
 	switch {
 	case own == shared:
-		if f.plain[bucket] == 0 {
-			for key, s := range f.streams {
+		if b.plain[bucket] == 0 {
+			for key, s := range b.streams {
 				if key != shared && key.principal == c.Principal && (s.severalBuckets || s.last.Bucket == c.Bucket) {
 					c.follow(s.last)
 				}
 			}
 		}
-		f.plain[bucket]++
-	case f.plain[bucket] > 0 || f.joined[own] != nil:
-		if s := f.streams[own]; s != nil {
+		b.plain[bucket]++
+	case b.plain[bucket] > 0 || b.joined[own] != nil:
+		if s := b.streams[own]; s != nil {
 			c.follow(s.last)
 		}
-		c.joined, f.joined[own] = true, c
+		c.joined, b.joined[own] = true, c
 		own = shared
 	}
-	s := f.streams[own]
+	s := b.streams[own]
 	if s == nil {
-		s = &stream{key: own, principal: c.Principal, last: c}
-		f.streams[own] = s
+		s = &stream{key: own, last: c}
+		b.streams[own] = s
 	}
 	s.severalBuckets, s.last = s.severalBuckets || s.last.Bucket != c.Bucket, c
 	return s
@@ -68,24 +65,20 @@ func (s *stream) blocked() bool {
 	return len(s.waiting) > 0 && slices.ContainsFunc(s.waiting[0].follows, func(c *call) bool { return !c.ended })
 }
 
-// end is called once for each call of a stream, when it gets no further attempt. mu is locked.
-func (f *forwarder) end(c *call) {
-	f.bytes.Add(c.Sender, -int64(c.size()))
+// end is called once for each call of a stream, when it has ended. mu is locked.
+func (b *Backend) end(c *call) {
 	c.ended, c.follows = true, nil
-	if !c.ordered() {
-		return
-	}
 	own, shared := c.connection(), streamKey{principal: c.Principal}
 	if bucket := (bucketKey{c.Principal, c.Bucket}); own == shared {
-		f.plain[bucket]--
-		if f.plain[bucket] == 0 {
-			delete(f.plain, bucket)
+		b.plain[bucket]--
+		if b.plain[bucket] == 0 {
+			delete(b.plain, bucket)
 		}
 	}
-	if f.joined[own] == c {
-		delete(f.joined, own)
+	if b.joined[own] == c {
+		delete(b.joined, own)
 	}
-	if s := f.streams[shared]; s != nil && c.followed {
-		f.schedule(s)
+	if s := b.streams[shared]; s != nil && c.followed {
+		b.schedule(s)
 	}
 }

@@ -88,12 +88,12 @@ type Request struct {
 	InBatch bool
 }
 
-// size returns the bytes that a request is charged in a pool.
-func (r Request) size() int64 { return int64(len(r.Body) + requestBytes) }
+// Size returns the bytes that a request is charged in a pool.
+func (r Request) Size() int64 { return int64(len(r.Body) + requestBytes) }
 
-// reserved reports whether a request may use the reserved pool, and so overtake its sender's
+// Reserved reports whether a request may use the reserved pool, and so overtake its sender's
 // writes. The parts of a batch keep their order.
-func (r Request) reserved() bool {
+func (r Request) Reserved() bool {
 	// etcd's clients release a lock by deleting its key, which is then the last field of the body.
 	if r.Op.Name == "delete-range" {
 		_, _, releases := lock.Contender(r.Body)
@@ -136,8 +136,8 @@ func (t *Ticket) Priority() replica.Priority { return t.priority }
 // Admit puts the request into a pool, and fails if its sender's share of that pool is used up. privileged reports whether the
 // sender is root or one of Kvorum's services, whose small requests may then use the admin pool.
 func (t *Ticket) Admit(r Request, privileged func() bool) error {
-	c, size := t.control, r.size()
-	if r.reserved() && t.take(c.reserved, size) {
+	c, size := t.control, r.Size()
+	if r.Reserved() && t.take(c.reserved, size) {
 		// Beyond fair.Busy requests, a sender's share of the reserved pool is kept for its lease renewals.
 		if t.own <= fair.Busy*requestBytes || r.Op.Name == "lease-keepalive" {
 			t.priority = replica.Urgent

@@ -58,7 +58,7 @@ func newBurstQueue(share int64) *burstQueue {
 // MayWait reports whether a request may have to wait in the queue of large writes, in which case the caller must call
 // Ticket.Queue. It is false for most requests.
 func (c *Control) MayWait(r Request) bool {
-	return r.Op.Ordered && (r.large() || c.bursts.memory.Used() > 0) && !r.reserved()
+	return r.Op.Ordered && (r.large() || c.bursts.memory.Used() > 0) && !r.Reserved()
 }
 
 // Queue queues a write if it must wait for large writes in progress. If queued is false, the caller must dispatch the write
@@ -74,7 +74,7 @@ func (t *Ticket) Queue(w Write) (queued bool, err error) {
 		return false, nil
 	}
 	t.SetSender(w.Identify())
-	if _, ok := q.memory.Take(t.sender, w.size()); !ok {
+	if _, ok := q.memory.Take(t.sender, w.Size()); !ok {
 		return false, ErrShare("writes")
 	}
 	q.waiting[w.Source] = append(earlier, waitingWrite{w, t, t.sender})
@@ -97,7 +97,7 @@ func (r Request) large() bool { return len(r.Body) > fair.LargeBytes }
 // begin counts the bytes of a large write as in progress, until burstQueue.end is called.
 func (q *burstQueue) begin(t *Ticket, r Request) {
 	if r.large() {
-		t.largeBytes = r.size()
+		t.largeBytes = r.Size()
 		q.active.Add(t.largeBytes)
 	}
 }
@@ -131,7 +131,7 @@ func (q *burstQueue) advance() {
 		q.mu.Unlock()
 		w.Dispatch()
 		q.mu.Lock()
-		q.memory.Add(w.sender, -w.size())
+		q.memory.Add(w.sender, -w.Size())
 		q.waiting[from][0] = waitingWrite{}
 		if rest := q.waiting[from][1:]; len(rest) > 0 {
 			q.waiting[from] = rest

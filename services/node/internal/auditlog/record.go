@@ -34,7 +34,6 @@ type Record struct {
 	AuthRevision uint64   `json:"auth_revision,omitempty"`
 	Deleted      *int64   `json:"deleted,omitempty"`
 	Duplicate    bool     `json:"duplicate,omitempty"`
-	Leader       string   `json:"leader,omitempty"`
 
 	Lost int64 `json:"lost,omitempty"`
 }
@@ -76,7 +75,6 @@ const (
 	Denied        Outcome = "denied"
 	Failed        Outcome = "failed"
 	Unknown       Outcome = "unknown"
-	Forwarded     Outcome = "forwarded"
 )
 
 // OutcomeOf classifies the error of a request, which may be nil.

@@ -25,7 +25,6 @@ type consensus struct {
 	opened    member.Applied // the lease timers of the loaded state, until Start passes them to the member
 	member    *member.Member
 	transport bus.Transport
-	forwarder *forwarder
 
 	crowd    bool  // the last ReadIndex round confirmed more than one read
 	measured int64 // when Node.quorumLatency was updated
@@ -88,7 +87,6 @@ func (c *consensus) step(in inputs) {
 func (c *consensus) perform(e member.Effects) {
 	if e.Role != nil {
 		c.node.setRole(e.Role)
-		c.forwarder.follow(e.Role.Leader)
 	}
 	if e.Move != nil {
 		c.node.moving(e.Move)
@@ -109,9 +107,6 @@ func (c *consensus) perform(e member.Effects) {
 	for _, rel := range e.Reads {
 		c.crowd = len(rel.Reads) > 1
 		c.node.readers.release(rel)
-	}
-	for _, p := range e.Pass {
-		c.forward(p)
 	}
 	for _, rf := range e.Refused {
 		rf.Tag.(failer).Fail(rf.Err)

@@ -1,6 +1,6 @@
 // Package raftnode runs Raft in a node: the consensus loop, the log, the state machine, snapshots and the workers that serve
 // reads. The decisions are made by internal/core/member and internal/core/replica, which do no I/O. This package adds the goroutines, the
-// clock, the disk and the network. It knows requests only as [Proposer], [Reader] and [Forwardable], and reports what happens to
+// clock, the disk and the network. It knows requests only as [Proposer] and [Reader], and reports what happens to
 // one [Observer].
 //
 // # Goroutines
@@ -16,7 +16,7 @@
 //
 //  1. [Node.Propose] puts the command into the mailbox.
 //  2. The consensus goroutine passes it to Raft, sends the new entry to the followers, and queues it for the appender. A follower
-//     forwards the request to the leader instead (forward.go).
+//     refuses it instead.
 //  3. The appender syncs the entry. Only then does it send the messages that acknowledge the entry, and report to the mailbox.
 //  4. When a majority has synced the entry, the consensus goroutine queues it for the applier.
 //  5. The applier applies the entry, calls [Proposer.Done], and passes the events to the Observer.
@@ -44,8 +44,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/bus"
 	"github.com/kvorum/kvorum/internal/core/command"
@@ -82,9 +80,8 @@ type Cluster interface {
 	Persist(*command.Roster) error
 }
 
-// Network carries the traffic between nodes other than Raft messages: forwarded requests and snapshots.
+// Network carries the traffic between nodes other than Raft messages: snapshots.
 type Network interface {
-	Forward(ctx context.Context, to uint64, subject string, header nats.Header, body []byte) (*nats.Msg, error)
 	SendSnapshot(ctx context.Context, to uint64, header []byte, state io.Reader) error
 }
 
@@ -160,7 +157,7 @@ func (n *Node) Start(m rules.Membership, transport bus.Transport, network Networ
 	if err != nil {
 		return err
 	}
-	c.transport, c.forwarder, c.opened = transport, newForwarder(network), member.Applied{}
+	c.transport, c.opened = transport, member.Applied{}
 	n.snapshots.network, n.observer = network, observer
 	n.box.take() // discard what arrived before the node was a member
 	n.started.Store(true)

@@ -21,7 +21,7 @@ type Proposer interface {
 // failer is the method that Proposer and Reader have in common.
 type failer interface{ Fail(error) }
 
-// Propose submits a command. Its tag must be a Proposer. For a client's command, the tag must also be Forwardable.
+// Propose submits a command. Its tag must be a Proposer.
 func (n *Node) Propose(p replica.Proposal) {
 	if !n.box.propose(p) {
 		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many pending writes on this node: try again later"))
@@ -33,7 +33,7 @@ func (n *Node) Propose(p replica.Proposal) {
 func (n *Node) Together(submit func()) { n.box.together(submit) }
 
 // OnLeader runs fn on the consensus goroutine if this node serves as leader. Otherwise the
-// request is held or forwarded like a proposal. bytes is its size in memory.
+// request is held or refused like a proposal. bytes is its size in memory.
 func (n *Node) OnLeader(p replica.Proposal, bytes int, fn func(*member.Member, member.Request)) {
 	r := member.Request{Proposal: p, Bytes: bytes, Lead: func(r member.Request) { fn(n.consensus.member, r) }}
 	full := false
@@ -66,9 +66,9 @@ func (n *Node) ChangeMembers(c *command.Change) {
 	n.OnLeader(n.background(nil), 0, func(m *member.Member, r member.Request) { m.Change(r, c) })
 }
 
-// background returns a proposal that is never forwarded to another node, and whose result is discarded.
+// background returns a proposal whose result is discarded.
 func (n *Node) background(entry []byte) replica.Proposal {
-	return replica.Proposal{Command: entry, Deadline: n.Deadline(), Client: entry != nil, Passed: true, Tag: discard{}}
+	return replica.Proposal{Command: entry, Deadline: n.Deadline(), Client: entry != nil, Tag: discard{}}
 }
 
 type discard struct{}

@@ -1,32 +1,27 @@
 package relay
 
 import (
-	"slices"
+	"cmp"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nuid"
 
-	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
+	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 const (
-	// keptShare bounds the requests of one sender that a relay keeps, each counted with keptCallBytes of overhead. The leader
-	// charges the same overhead, so it can admit the kept requests of four nodes at once.
-	keptShare     = 6 << 20
-	keptCallBytes = 2 << 10
-	// unansweredShare bounds all unanswered requests of one sender, each counted with callBytes of overhead. The leader would
-	// refuse more, and a leader that hangs would leave them in this node's NATS server. The bodies of large requests do not
-	// count, because the NATS server pauses their clients.
-	unansweredShare = 24 << 20
-	callBytes       = 512
+	// smallShare bounds a sender's unanswered requests of up to fair.LargeBytes, each counted with callBytes of overhead. Larger ones
+	// may take fair.BurstBytes.
+	smallShare = 24 << 20
+	callBytes  = 512
 )
 
 // Request is a client's request for the leader.
@@ -37,70 +32,108 @@ type Request struct {
 	Sender fair.Sender
 	// Stamp is the node's current stamp. It applies if the subject has none.
 	Stamp stamp.Stamp
-	// Timeout is how long the client may be waiting for the answer.
-	Timeout time.Duration
+	// Done, if not nil, gets the reply in place of Msg.Reply, and must not block. It belongs to a service in this process, which
+	// bounds the memory of its requests itself.
+	Done func(*nats.Msg)
+	// Retries says which refusals are not final, besides no_leader.
+	Retries Retries
+
+	// These fields are as in resend.Call.
+	Source                         *resend.Source
+	Timeout, LeaderWait, QueueWait time.Duration
+	Waits                          bool
 }
 
-// call is what a relay knows of an unanswered request.
+// Retries selects the errors after which a request is sent to the same leader again.
+type Retries uint8
+
+// The kinds of retries.
+const (
+	// RetryNone leaves all of them to the client.
+	RetryNone Retries = iota
+	// RetryUnavailable retries every temporary error but overloaded. The KeyValue API has no errors that tell a client to retry.
+	RetryUnavailable
+	// RetryOverloaded also retries that one. It is for a write without a reply subject, which would otherwise be lost.
+	RetryOverloaded
+)
+
+// call is what a relay knows of an unanswered request. Relay.mu guards it until it has its verdict.
 type call struct {
 	op      *wire.Operation
-	record  *Record // its Data is nil once a request that is not kept has been sent
+	record  Record
 	sender  fair.Sender
+	done    func(*nats.Msg)
+	retries Retries
 	arrived int64
-	omitted *nats.Msg // an answer with the outcome resend.Omitted; guarded by Relay.mu until the call has its verdict
-	// bytes and keptBytes are its parts of Relay.unanswered and Relay.kept.
-	bytes, keptBytes int64
+	sent    int       // the number of its attempts
+	refusal error     // the last error that has deferred it
+	omitted *nats.Msg // an answer with the outcome resend.Omitted
+	batch   partialBatch
+	pool    *fair.Pool // nil for the request of a service
+	bytes   int64
 }
 
-func recordOf(m *nats.Msg) *Record {
-	return &Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
-}
+// plain reports whether the call is a write from the bus that has no reply subject.
+func (c *call) plain() bool { return c.done == nil && c.record.Reply == "" }
 
-// admit returns the call for a request, or nil if its sender has too many unanswered ones.
-func (r *Relay) admit(q Request, now int64) *resend.Call[call] {
+// newCall returns the call for a request, which takes no memory of the relay yet.
+func newCall(q Request, now int64) *resend.Call[call] {
 	m := q.Msg
-	size, large := int64(m.Size()), len(q.Msg.Data) > fair.LargeBytes
-	c := call{op: q.Op, sender: q.Sender, arrived: now, bytes: callBytes + size}
-	if large {
-		c.bytes -= int64(len(m.Data))
+	c := &resend.Call[call]{
+		Request: call{
+			op: q.Op, record: Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data},
+			sender: q.Sender, done: q.Done, retries: q.Retries, arrived: now, bytes: callBytes + int64(m.Size()),
+		},
+		Source: q.Source, Timeout: max(q.Timeout, resend.Grace), LeaderWait: q.LeaderWait, QueueWait: q.QueueWait, Waits: q.Waits,
 	}
-	if _, ok := r.unanswered.Take(c.sender, c.bytes); !ok {
-		return nil
+	if q.Source != nil {
+		c.Bytes = admission.Request{Body: m.Data}.Size()
 	}
-	c.record = recordOf(m)
-	stamped, subject := natsbus.CutStamp(m.Subject)
-	if stamped == "" {
-		c.record.Subject = natsbus.Stamped("", q.Stamp.String()) + subject
+	if stamped, subject := natsbus.CutStamp(m.Subject); stamped == "" {
+		c.Request.record.Subject = natsbus.Stamped("", q.Stamp.String()) + subject
 	} else {
 		q.Stamp = stamp.Parse(stamped)
 	}
 	// Without an id floor, the store could not refuse a repeated write whose message id it has forgotten.
-	if large || !repeatable(q.Op, m.Header) || q.Stamp.Floor == 0 {
-		return &resend.Call[call]{Request: c}
+	if q.Op.Repeatable && q.Stamp.Floor != 0 {
+		c.Idempotent, c.MayAddID = !q.Op.Write || HasID(m.Header), true
 	}
-	if _, ok := r.kept.Take(c.sender, keptCallBytes+size); !ok {
-		return &resend.Call[call]{Request: c}
+	if c.Waits && !c.Idempotent && c.MayAddID { // also at this node, because the id keeps its place in the lock's queue
+		c.Idempotent, c.Request.record.AddedID = true, nuid.Next()
 	}
-	c.keptBytes = keptCallBytes + size
-	if q.Op.Write && !hasID(m.Header) {
-		c.record.AddedID = nuid.Next()
+	return c
+}
+
+// admit charges a call to its sender, and reports false if that has too many unanswered requests.
+func (r *Relay) admit(c *call) bool {
+	if c.done != nil {
+		return true
 	}
-	return &resend.Call[call]{Request: c, RepeatUntil: now + int64(q.Timeout)}
+	pool := r.small
+	if len(c.record.Data) > fair.LargeBytes {
+		pool = r.large
+	}
+	if _, ok := pool.Take(c.sender, c.bytes); !ok {
+		return false
+	}
+	if c.pool = pool; c.plain() {
+		r.plainBytes.Add(c.bytes)
+	}
+	return true
 }
 
 // release gives back the memory that admit has taken for a call.
 func (r *Relay) release(c *call) {
-	r.unanswered.Add(c.sender, -c.bytes)
-	r.kept.Add(c.sender, -c.keptBytes)
+	if c.pool == nil {
+		return
+	}
+	if c.pool.Add(c.sender, -c.bytes); c.plain() {
+		r.plainBytes.Add(-c.bytes)
+	}
 }
 
-// repeatable reports whether a request may be sent to another leader. A write whose client asks for order may not, because a
-// later write that is not kept may already have taken effect.
-func repeatable(op *wire.Operation, h nats.Header) bool {
-	return op.Repeatable && !slices.Contains(h[api.HeaderOrdered], "true")
-}
-
-func hasID(h nats.Header) bool {
+// HasID reports whether a request has a message id.
+func HasID(h nats.Header) bool {
 	for name := range h {
 		if strings.EqualFold(name, api.HeaderMsgID) {
 			return true
@@ -109,28 +142,9 @@ func hasID(h nats.Header) bool {
 	return false
 }
 
-var movedText = lock.ErrMoved().Error()
-
-// outcomeOf classifies an answer.
-func outcomeOf(h nats.Header, body []byte) resend.Outcome {
-	if h[api.HeaderError] == nil {
-		if h[api.HeaderDuplicate] != nil && h[api.HeaderOmitted] != nil {
-			return resend.Omitted
-		}
-		return resend.Succeeded
-	}
-	switch e := api.ParseError(h, body); {
-	case e.Kind == api.KindNoLeader:
-		return resend.NotLeader
-	case e.Error() == movedText:
-		return resend.Interrupted
-	case h[api.HeaderDuplicate] != nil:
-		return resend.Failed
-	case e.Kind.Unknown():
-		return resend.Uncertain
-	// The permissions for locks and for changes of users are checked before the message id.
-	case e.Kind.BeforeDeduplication(), e.Kind == api.KindPermissionDenied:
-		return resend.Refused
-	}
-	return resend.Failed
+// replyLimit returns the size of the largest reply that can reach the client of a call.
+func (r *Relay) replyLimit(c *call) int {
+	_, subject := natsbus.CutStamp(c.record.Subject)
+	principal, _ := natsbus.Sender(subject)
+	return cmp.Or(r.Clients.ReplyLimit(principal, c.record.Header), api.MaxPayloadBytes)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -21,75 +22,79 @@ import (
 func request(sender, subject string, bytes int, header nats.Header) Request {
 	return Request{
 		Op: wire.Find(subject), Msg: &nats.Msg{Subject: subject, Reply: "_INBOX.a.1", Header: header, Data: make([]byte, bytes)},
-		Sender: fair.Named(sender), Stamp: stamp.Stamp{Floor: 7, AuthRevision: 3}, Timeout: time.Minute,
+		Sender: fair.Named(sender), Stamp: stamp.Stamp{Floor: 7, AuthRevision: 3}, Source: &resend.Source{}, Timeout: time.Minute, LeaderWait: time.Minute,
 	}
 }
 
-func poolsOnly() *Relay {
-	return &Relay{unanswered: fair.NewPool(unansweredShare), kept: fair.NewPool(keptShare)}
-}
-
-func TestWhatIsKept(t *testing.T) {
+func TestWhatIsIdempotent(t *testing.T) {
 	const put = api.SubjectPut + "a"
-	noFloor := request("a", put, 1, nil)
-	noFloor.Msg.Subject = natsbus.Stamped("node", "0-3") + put
+	noFloor, waiter := request("a", put, 1, nil), request("a", api.SubjectLock+"a", 1, nil)
+	noFloor.Msg.Subject, waiter.Waits = natsbus.Stamped("node", "0-3")+put, true
 	for name, c := range map[string]struct {
 		Request
-		kept, addsID bool
+		want [3]bool // idempotent, may get an id, has got one
 	}{
-		"a put":                  {request("a", put, fair.LargeBytes, nil), true, true},
-		"a lock":                 {request("a", api.SubjectLock+"a", 1, nil), true, true},
-		"a put with an id":       {request("a", put, 1, nats.Header{"nats-msg-id": {"own"}}), true, false},
-		"a renewal":              {request("a", api.SubjectLeaseKeepAlive, 1, nil), true, false},
-		"a large put":            {request("a", put, fair.LargeBytes+1, nil), false, false},
-		"an ordered put":         {request("a", put, 1, nats.Header{api.HeaderOrdered: {"true"}}), false, false},
-		"a put without a floor":  {noFloor, false, false},
-		"a batch":                {request("a", api.SubjectBatchLeader, 1, nil), false, false},
-		"a change of members":    {request("a", api.SubjectMemberAdd, 1, nil), false, false},
-		"a change of the leader": {request("a", api.SubjectMoveLeader, 1, nil), false, false},
+		"a put":                  {request("a", put, 1, nil), [3]bool{false, true, false}},
+		"a large put":            {request("a", put, fair.LargeBytes+1, nil), [3]bool{false, true, false}},
+		"a waiter":               {waiter, [3]bool{true, true, true}},
+		"a put with an id":       {request("a", put, 1, nats.Header{"nats-msg-id": {"own"}}), [3]bool{true, true, false}},
+		"a renewal":              {request("a", api.SubjectLeaseKeepAlive, 1, nil), [3]bool{true, true, false}},
+		"a put without a floor":  {Request: noFloor},
+		"a batch":                {Request: request("a", api.SubjectBatchLeader, 1, nil)},
+		"a change of members":    {Request: request("a", api.SubjectMemberAdd, 1, nil)},
+		"a change of the leader": {Request: request("a", api.SubjectMoveLeader, 1, nil)},
 	} {
-		r := poolsOnly()
-		call := r.admit(c.Request, 1)
-		if kept, addsID := call.RepeatUntil != 0, call.Request.record.AddedID != ""; kept != c.kept || addsID != c.addsID {
-			t.Errorf("%s: kept %t, with an added id %t", name, kept, addsID)
-		}
-		if r.release(&call.Request); r.kept.Used() != 0 || r.unanswered.Used() != 0 {
-			t.Errorf("%s: memory is not given back", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			call := newCall(c.Request, 1)
+			must.Equal(t, [3]bool{call.Idempotent, call.MayAddID, call.Request.record.AddedID != ""}, c.want)
+		})
 	}
 }
 
 // Otherwise each leader would give the request a newer id floor.
 func TestUnmappedRequestGetsTheNodesStamp(t *testing.T) {
-	got, _ := natsbus.CutStamp(poolsOnly().admit(request("a", api.SubjectPut+"a", 1, nil), 1).Request.record.Subject)
-	if got != "7-3" {
-		t.Errorf("the stamp is %q", got)
-	}
+	got, _ := natsbus.CutStamp(newCall(request("a", api.SubjectPut+"a", 1, nil), 1).Request.record.Subject)
+	must.Equal(t, got, "7-3")
 }
 
 func TestFloodLeavesRoomForOthers(t *testing.T) {
-	const size = 16_000
-	r, kept, admitted := poolsOnly(), 0, 0
-	for ; admitted < 1e6; admitted++ {
-		c := r.admit(request("flood", api.SubjectPut+"a", size, nil), 1)
-		if c == nil {
-			break
+	for size, share := range map[int]int64{16_000: smallShare, 1 << 20: fair.BurstBytes()} {
+		r := &Relay{small: fair.NewPool(smallShare), large: fair.NewPool(fair.BurstBytes())}
+		flood, admitted := newCall(request("flood", api.SubjectPut+"a", size, nil), 1).Request, int64(0)
+		for r.admit(&flood) {
+			admitted += int64(size)
 		}
-		if c.RepeatUntil != 0 {
-			kept++
+		if admitted > share || admitted < share*9/10 {
+			t.Errorf("%d bytes of requests of %d are admitted", admitted, size)
 		}
+		must.Equal(t, r.admit(&newCall(request("other", api.SubjectPut+"a", size, nil), 1).Request), true)
 	}
-	if kept == 0 || kept*size > keptShare || admitted <= kept || admitted*size > unansweredShare {
-		t.Errorf("%d requests are admitted, and %d kept", admitted, kept)
-	}
-	if c := r.admit(request("other", api.SubjectPut+"a", size, nil), 1); c == nil || c.RepeatUntil == 0 {
-		t.Errorf("another sender's request is not kept: %+v", c)
+}
+
+func TestRetries(t *testing.T) {
+	limited := api.Errorf(api.KindOverloaded, "x")
+	limited.RetryAfter = time.Second
+	for e, want := range map[*api.Error][3]resend.Outcome{
+		api.Errorf(api.KindUnavailable, "x"): {resend.Refused, resend.Deferred, resend.Deferred},
+		api.Errorf(api.KindOverloaded, "x"):  {resend.Refused, resend.Refused, resend.Deferred},
+		api.Errorf(api.KindTimeout, "x"):     {resend.Uncertain, resend.Interrupted, resend.Interrupted},
+		api.Errorf(api.KindNoSpace, "x"):     {resend.Refused, resend.Refused, resend.Refused},
+		limited:                              {resend.Refused, resend.Refused, resend.Refused},
+		mvcc.ErrFloorExpired:                 {resend.Uncertain, resend.Uncertain, resend.Uncertain},
+	} {
+		var got [3]resend.Outcome
+		for _, retries := range []Retries{RetryNone, RetryUnavailable, RetryOverloaded} {
+			got[retries] = (&call{retries: retries}).take(&Record{Header: e.Header(), Data: e.Body()})
+		}
+		if got != want {
+			t.Errorf("%v has the outcomes %v, not %v", e, got, want)
+		}
 	}
 }
 
 func TestOutcomes(t *testing.T) {
 	for want, errs := range map[resend.Outcome][]error{
-		resend.NotLeader:   {member.ErrNoLeader("request")},
+		resend.Deferred:    {member.ErrNoLeader("request")},
 		resend.Interrupted: {lock.ErrMoved()},
 		resend.Uncertain:   {mvcc.ErrFloorExpired, api.Errorf(api.KindInternal, "x")},
 		resend.Failed:      {api.Errorf(api.KindCompareFailed, "x"), api.Errorf(api.KindQuotaExceeded, "x")},
@@ -99,8 +104,9 @@ func TestOutcomes(t *testing.T) {
 		},
 	} {
 		for _, err := range errs {
-			if a, _ := wire.ErrorAnswer(err); outcomeOf(a.Header, a.Body) != want {
-				t.Errorf("%v has the outcome %d, not %d", err, outcomeOf(a.Header, a.Body), want)
+			a, _ := wire.ErrorAnswer(err)
+			if got, _ := outcomeOf(&Record{Header: a.Header, Data: a.Body}); got != want {
+				t.Errorf("%v has the outcome %d, not %d", err, got, want)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ const frameBytes = 64 << 10
 
 var errMalformed = errors.New("a relay's message is malformed")
 
-// Record is a request or an answer. An answer has only a header and a body.
+// Record is a request or an answer. An answer has only a header, a body and Read.
 type Record struct {
 	attempt uint64
 	// Waited is the time that the request has spent at its client's node, and at earlier leaders.
@@ -29,6 +29,8 @@ type Record struct {
 	Subject, Reply string
 	Header         nats.Header
 	Data           []byte
+	// Read says that the request has written nothing, so its answer says nothing about the order of writes.
+	Read bool
 }
 
 // appendTo appends the record to a frame.
@@ -48,6 +50,9 @@ func (r *Record) appendTo(frame []byte) []byte {
 		for _, value := range all {
 			fields = protowire.AppendString(protowire.AppendString(fields, name), value)
 		}
+	}
+	if r.Read {
+		fields = protowire.AppendVarint(fields, 1)
 	}
 	return protowire.AppendBytes(protowire.AppendBytes(frame, fields), r.Data)
 }
@@ -80,6 +85,7 @@ func cutRecord(frame []byte) (r Record, rest []byte, err error) {
 			r.Header[name] = values[i : i+1 : i+1]
 		}
 	}
+	r.Read = in.at < len(fields) && in.number() != 0
 	if in.failed {
 		return Record{}, nil, errMalformed
 	}

@@ -13,7 +13,7 @@ var sampleRecords = []Record{
 		attempt: 1 << 40, Waited: 3 * time.Second, AddedID: "id", Subject: "kv.put.\xff", Reply: "_INBOX.a.1",
 		Header: nats.Header{"Kv-Note": {"one", ""}, "other": {"\x00"}}, Data: []byte("value"),
 	},
-	{attempt: 2, Header: nats.Header{}, Data: []byte{}},
+	{attempt: 2, Header: nats.Header{}, Data: []byte{}, Read: true},
 }
 
 func TestFrameKeepsItsRecords(t *testing.T) {

@@ -1,16 +1,22 @@
 package relay
 
 import (
+	"cmp"
+	"errors"
 	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -21,6 +27,8 @@ type follower struct {
 	bus     *nats.Conn
 	frames  *nats.Subscription // to any other node
 	replies *nats.Subscription
+	cutOff  bool     // no other node responds
+	origins []Origin // of the requests that the node has served itself
 	served  []string // the subjects of the requests that the node has served itself
 }
 
@@ -40,7 +48,7 @@ func startFollower(t *testing.T) *follower {
 func (f *follower) ServeRelayed(requests []Relayed) {
 	for _, q := range requests {
 		_, subject := natsbus.CutStamp(q.Subject)
-		f.served = append(f.served, subject)
+		f.served, f.origins = append(f.served, subject), append(f.origins, q.Origin)
 	}
 }
 
@@ -49,18 +57,23 @@ func (*follower) Refusal(_ *wire.Operation, _ *Record, _ time.Duration, err erro
 	return &nats.Msg{Header: a.Header, Data: a.Body}
 }
 
-func (*follower) Reachable(string) bool { return true }
+func (f *follower) Reachable(string) bool { return !f.cutOff }
 
-func (f *follower) put(key string) (taken bool) {
-	q := request("client", api.SubjectPut+key, 1, nil)
-	return f.Take(q.Op, q.Msg, func() Request { return q })
+// flush does what the relay's goroutine would.
+func (f *follower) flush() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.send()
 }
+
+func (f *follower) put(key string) { f.Take(request("client", api.SubjectPut+key, 1, nil)) }
 
 // next returns the first request of the next frame, which must be for the given leader.
 func (f *follower) next(leader string) Record {
 	f.t.Helper()
 	m := must.In(f.t).Get(f.frames.NextMsg(waittest.Timeout))
 	must.DeepEqual(f.t, m.Subject, natsbus.Relay(leader, "ordered"))
+	must.Equal(f.t, stamp.TermOf(m.Header), map[string]uint64{"b": 1, "c": 2}[leader])
 	q, _, err := cutRecord(m.Data)
 	must.OK(f.t, err)
 	return q
@@ -87,10 +100,10 @@ func TestAnswerToARepeat(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := startFollower(t)
 			f.put("a")
-			f.send()
+			f.flush()
 			first := f.next("b")
 			f.Follow("c", 2)
-			f.send()
+			f.flush()
 			second := f.next("c")
 			if first.AddedID == "" || second.AddedID != first.AddedID || second.Subject != first.Subject {
 				t.Fatalf("%+v is repeated as %+v", first, second)
@@ -99,7 +112,7 @@ func TestAnswerToARepeat(t *testing.T) {
 			if h.Get(api.HeaderError) != string(c.want) || h[api.HeaderDuplicate] != nil || h[api.HeaderFloorExpired] != nil {
 				t.Errorf("the client gets %v", h)
 			}
-			must.DeepEqual(t, f.unanswered.Used()+f.kept.Used(), 0)
+			must.DeepEqual(t, f.small.Used(), 0)
 		})
 	}
 }
@@ -116,16 +129,16 @@ func TestResultsOfTheFirstAttemptAreAwaited(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := startFollower(t)
 			f.put("a")
-			f.send()
+			f.flush()
 			first := f.next("b")
 			f.Follow("c", 2)
-			f.send()
+			f.flush()
 			omitted := nats.Header{api.HeaderRevision: {"2"}, api.HeaderDuplicate: {"true"}, api.HeaderOmitted: {"true"}}
 			must.OK(t, f.bus.Publish(f.answersTo, (&Record{attempt: f.next("c").attempt, Header: omitted}).appendTo(nil)))
 			if h := f.answer(first, c.first).Header; h.Get(api.HeaderRevision) != c.revision || h[api.HeaderDuplicate] != nil {
 				t.Errorf("the client gets %v", h)
 			}
-			must.DeepEqual(t, f.unanswered.Used()+f.kept.Used(), 0)
+			must.DeepEqual(t, f.small.Used(), 0)
 		})
 	}
 }
@@ -133,20 +146,82 @@ func TestResultsOfTheFirstAttemptAreAwaited(t *testing.T) {
 func TestNewLeaderServesKeptWritesFirst(t *testing.T) {
 	f := startFollower(t)
 	f.put("sent")
-	f.send()
+	f.flush()
 	f.put("unsent")
 	f.Follow("a", 2)
-	if f.put("later") {
-		t.Error("the leader relays a write")
-	}
-	must.DeepEqual(t, f.served, []string{api.SubjectPut + "sent", api.SubjectPut + "unsent"})
+	f.put("later")
+	must.DeepEqual(t, f.served, []string{api.SubjectPut + "sent", api.SubjectPut + "unsent", api.SubjectPut + "later"})
 }
 
-func TestStoppedFollowerRefusesWritesThatCouldBeOvertaken(t *testing.T) {
-	f := startFollower(t)
-	f.put("before")
-	must.OK(t, f.Stop())
-	f.put("after")
-	must.DeepEqual(t, must.In(t).Get(f.replies.NextMsg(waittest.Timeout)).Header.Get(api.HeaderError), string(api.KindNoLeader))
-	must.DeepEqual(t, f.answer(f.next("b"), nats.Header{api.HeaderRevision: {"2"}}).Header.Get(api.HeaderRevision), "2")
+// partsOf returns the subject of each part of a batch, or else its error, or else its body.
+func partsOf(t *testing.T, data []byte) (texts []string) {
+	var b kvpb.Batch
+	must.OK(t, proto.Unmarshal(data, &b))
+	for _, p := range b.Parts {
+		texts = append(texts, cmp.Or(p.Subject, nats.Header(p.Header()).Get(api.HeaderError), string(p.Body)))
+	}
+	return texts
+}
+
+func TestRefusedPartsOfABatchGoToTheNextLeader(t *testing.T) {
+	done := func(body string) *kvpb.BatchPart { return &kvpb.BatchPart{Body: []byte(body)} }
+	refused, overloaded := kvpb.NewBatchPart("", errNoLeader.Header(), errNoLeader.Body()), api.Errorf(api.KindOverloaded, "x")
+	for name, c := range map[string]struct {
+		second Record
+		want   []string
+	}{
+		"they succeed":     {Record{Data: encodeParts([]*kvpb.BatchPart{done("3"), done("4")})}, []string{"no_leader", "2", "3", "4"}},
+		"they are refused": {Record{Header: overloaded.Header(), Data: overloaded.Body()}, []string{"no_leader", "2", "overloaded", "overloaded"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := startFollower(t)
+			q := request("client", api.SubjectBatchLeader, 0, nats.Header{api.HeaderContentType: {api.ContentProtobuf}})
+			q.Msg.Data = encodeParts([]*kvpb.BatchPart{{Subject: "one"}, {Subject: "two"}, {Subject: "three"}, {Subject: "four"}})
+			f.Take(q)
+			f.takeAnswer(&Record{attempt: f.next("b").attempt, Data: encodeParts([]*kvpb.BatchPart{refused, done("2"), refused, refused})})
+			f.Follow("c", 2)
+			f.flush()
+			again := f.next("c")
+			must.DeepEqual(t, partsOf(t, again.Data), []string{"three", "four"})
+			c.second.attempt = again.attempt
+			f.takeAnswer(&c.second)
+			must.DeepEqual(t, partsOf(t, must.In(t).Get(f.replies.NextMsg(waittest.Timeout)).Data), c.want)
+		})
+	}
+}
+
+// This node leads, and answers a waiter that has no id of its own and whose relay is in another node.
+func TestWaiterIsToldDirectly(t *testing.T) {
+	held, moved := &api.Error{}, lock.ErrMoved().(*api.Error)
+	for name, c := range map[string]struct {
+		subscription string
+		cutOff       bool
+		answer       *api.Error
+		want         []api.Kind
+	}{
+		"its relay is listening":                  {natsbus.Relay("b", "x"), false, held, nil},
+		"its relay's node does not respond":       {natsbus.Relay("b", "x"), true, held, []api.Kind{""}},
+		"its relay is gone, beside a wildcard":    {">", false, held, []api.Kind{""}},
+		"its relay may return, and repeat it":     {natsbus.Relay("b", "x"), true, moved, nil},
+		"nobody can repeat the interrupted claim": {"other", false, moved, []api.Kind{api.KindTimeout}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := startFollower(t)
+			f.cutOff = c.cutOff
+			must.In(t).Get(f.bus.SubscribeSync(c.subscription))
+			must.OK(t, f.bus.Flush())
+			f.Serve(&nats.Msg{Header: nats.Header{headerAnswers: {natsbus.Relay("b", "x")}}, Data: (&Record{AddedID: "id", Reply: "_INBOX.a.1"}).appendTo(nil)})
+			answer := &nats.Msg{}
+			if c.answer != held {
+				answer.Header, answer.Data = c.answer.Header(), c.answer.Body()
+			}
+			f.origins[0].Answer(wire.Find(api.SubjectLock+"a"), answer, false)
+			must.OK(t, errors.Join(f.Relay.replies.Flush(), f.bus.Flush()))
+			var got []api.Kind
+			for m, err := f.replies.NextMsg(0); err == nil; m, err = f.replies.NextMsg(0) {
+				got = append(got, api.Kind(m.Header.Get(api.HeaderError)))
+			}
+			must.DeepEqual(t, got, c.want)
+		})
+	}
 }

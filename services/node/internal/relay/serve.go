@@ -3,59 +3,84 @@ package relay
 import (
 	"bytes"
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/resend"
+	"github.com/kvorum/kvorum/internal/natsbus"
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/wait"
+	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // Relayed is a request that a relay has sent to this node.
 type Relayed struct {
 	Record
 	Origin
+	// Term is the only Raft term in which a write may be proposed. It is 0 if the relay has named none.
+	Term uint64
+	// Op and Sender are set if the relay is this node's.
+	Op     *wire.Operation
+	Sender fair.Sender
 }
 
 // Origin is where the answer to a relayed request goes.
 type Origin struct {
 	here    *Relay // of this node
-	subject string // for the answers to the relay that has sent the request
+	subject string // for the answers to the relay that has sent the request; empty if that is here
 	id      uint64
 	reply   string // the client's reply subject
 	addedID bool
 }
 
-// Answer sends the answer to a relayed request.
+// Answer sends the answer to a relayed request of an operation. read says that the request has turned out to write nothing.
 //
 // If its relay is gone, the answer goes straight to the client, which may have reconnected to another node, and may still wait
-// for a lock. An error that describes only this attempt is dropped then, because an earlier one may have taken effect.
-func (o Origin) Answer(m *nats.Msg) {
-	if o.here.Clients.Interest(o.subject) {
-		o.here.answers.add(o.subject, &Record{attempt: o.id, Header: m.Header, Data: m.Data})
+// for a lock. An error that describes only this attempt is dropped then, because an earlier one may have taken effect. A client that
+// has got a lock is also told directly if its relay's node does not respond, because that node sends its clients away.
+func (o Origin) Answer(op *wire.Operation, m *nats.Msg, read bool) {
+	r, answer := o.here, &Record{attempt: o.id, Header: m.Header, Data: m.Data, Read: read}
+	if o.subject == "" {
+		r.takeAnswer(answer)
 		return
 	}
-	passed := []resend.Outcome{resend.Succeeded, resend.Omitted, resend.Failed, resend.Interrupted}
-	if slices.Contains(passed, outcomeOf(m.Header, m.Data)) {
-		o.here.passOn(o.reply, o.addedID, m)
+	listening := r.Clients.HasSubscription(o.subject)
+	if listening {
+		r.answers.add(o.subject, answer)
+		if !op.Claims() || r.Node.Reachable(natsbus.RelayServer(o.subject)) {
+			return
+		}
 	}
+	switch outcome, _ := outcomeOf(answer); {
+	case outcome == resend.Interrupted && listening, outcome == resend.Refused, outcome == resend.Uncertain, outcome == resend.Deferred:
+		return
+	case outcome == resend.Interrupted && o.addedID:
+		m = &nats.Msg{Header: errUnknown.Header(), Data: errUnknown.Body()}
+	case o.addedID:
+		delete(m.Header, api.HeaderDuplicate)
+	}
+	r.reply(o.reply, m)
 }
 
 // Serve serves a frame of requests from another node's relay.
-func (r *Relay) Serve(m *nats.Msg) { r.serve(m.Header.Get(headerAnswers), m.Data) }
-
-func (r *Relay) serve(answersTo string, frame []byte) {
+func (r *Relay) Serve(m *nats.Msg) {
+	answersTo, term := m.Header.Get(headerAnswers), stamp.TermOf(m.Header)
+	if answersTo == "" {
+		return
+	}
 	var requests []Relayed
-	for size := len(frame); len(frame) > 0; {
+	for frame := m.Data; len(frame) > 0; {
 		q, rest, err := cutRecord(frame)
 		if err != nil { // the remaining calls expire at their relay
 			break
 		}
-		if len(q.Data) < size/4 { // a request that waits must not keep the others in memory
+		if len(q.Data) < len(m.Data)/4 { // a request that waits must not keep the others in memory
 			q.Data = bytes.Clone(q.Data)
 		}
-		requests, frame = append(requests, Relayed{q, Origin{r, answersTo, q.attempt, q.Reply, q.AddedID != ""}}), rest
+		requests, frame = append(requests, Relayed{Record: q, Origin: Origin{r, answersTo, q.attempt, q.Reply, q.AddedID != ""}, Term: term}), rest
 	}
 	r.Node.ServeRelayed(requests)
 }

@@ -74,9 +74,6 @@ func (a *Audit) Answered(r *Request, answer wire.Answer, err error) {
 	if r.Parsed != nil {
 		rec.Describe(r.Parsed, answer)
 	}
-	if leader := answer.Header.Get(api.HeaderNode); leader != "" {
-		rec.Outcome, rec.Leader = auditlog.Forwarded, leader
-	}
 	a.log.Add(rec)
 }
 

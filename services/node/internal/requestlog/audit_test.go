@@ -32,7 +32,6 @@ func TestAudit(t *testing.T) {
 		subject, body, principal string
 		response                 proto.Message
 		duplicate                bool
-		leader                   string
 		err                      error
 		want                     string
 	}{
@@ -47,7 +46,6 @@ func TestAudit(t *testing.T) {
 		{subject: "kv.txn", body: txn, response: &kvpb.TxnResponse{Succeeded: true}, want: `"reads":["/if"],"writes":["/then"],"outcome":"ok"`},
 		{subject: "kv.txn", body: txn, response: &kvpb.TxnResponse{}, want: `"writes":["/else"],"outcome":"compare_failed"`},
 		{subject: "kv.txn", body: `{"then":[{"txn":` + txn + `}]}`, response: nested, want: `"writes":["/else"],"outcome":"ok"`},
-		{subject: "kv.txn", body: txn, leader: "node-2", want: `"outcome":"forwarded","leader":"node-2"`},
 		{subject: "kv.lock.job", body: `{"ttl":"5s"}`, response: &kvpb.LockResponse{Lease: 9}, want: `"writes":["/job/0000000000000009"],"lease":"0000000000000009","outcome":"not_acquired"`},
 		{subject: "kv.lease.grant", body: `{"ttl":"5s"}`, response: &kvpb.LeaseGrantResponse{Id: 9}, want: `"lease":"0000000000000009"`},
 		{subject: api.SubjectBucketWrite, body: `{"key":"/a/k","value":"precious"}`, want: `"operation":"bucket-write-put","writes":["/a/k"]`},
@@ -64,7 +62,7 @@ func TestAudit(t *testing.T) {
 		{subject: "kv.auth.change", body: `{"changes":[{"add_user":{"name":"alice","password":"precious"}}]}`, want: `alice`},
 	} {
 		r := auditRequest(t, c.subject, c.body, c.principal)
-		answer := wire.Answer{Header: nats.Header{api.HeaderNode: {c.leader}}}
+		var answer wire.Answer
 		if c.response != nil {
 			var err error
 			answer, err = r.Parsed.Result(mvcc.Result{Response: c.response, Revision: 7, Duplicate: c.duplicate})

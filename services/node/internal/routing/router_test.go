@@ -98,8 +98,7 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 	}
 }
 
-// Writes go to the leader that Raft knows, also from a node that has not applied an entry of its term. They pass the relay unless
-// a member is too old for that, or this node is stopping.
+// Writes go to the leader that Raft knows, also from a node that has not applied an entry of its term. They always pass its relay.
 func TestWayOfWritesToTheLeader(t *testing.T) {
 	clients, n := startClients(t), &node{}
 	now := Standing{Role: replica.Role{Term: 5, Leader: 2}, Elected: "two"}
@@ -118,27 +117,15 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 			t.Fatalf("a write goes to %s, not to the node %s", got, receiver)
 		}
 	}
-	expect("two")
-	if n.relaysTo.Load() != nil {
-		t.Fatal("the node relays before the cluster version allows it")
-	}
-
-	now.Relays = true
-	n.standing.Store(new(now))
-	must.OK(t, r.Update())
 	expect("one")
 	if leader := *n.relaysTo.Load(); leader != "two" {
 		t.Fatalf("writes are relayed to %q", leader)
 	}
 
-	must.OK(t, r.Bypass())
-	expect("two")
-	now.Role.Leader, now.Elected = 3, "three"
-	n.standing.Store(new(now))
-	must.OK(t, r.Update())
+	must.OK(t, errors.Join(r.Leave(), r.Drain(t.Context())))
 	expect("one")
 
-	n.standing.Store(&Standing{Role: replica.Role{Term: 6}, Relays: true})
+	n.standing.Store(&Standing{Role: replica.Role{Term: 6}})
 	must.OK(t, r.Update())
 	if r.WriteTerm() != 0 || r.Local(api.SubjectBucketWrite) == nil || *n.relaysTo.Load() != "" {
 		t.Errorf("without a leader, writes go to the term %d, or leave this node", r.WriteTerm())
@@ -176,7 +163,7 @@ func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 	}
 }
 
-// A leader that stops may learn of its successor only after its connections have closed. An error at that
+// A leader that stops may learn of its successor only after it has unsubscribed. An error at that
 // point would stop the node as a failure, without its final checkpoint.
 func TestRoleChangesDuringTheDrain(t *testing.T) {
 	n := &node{}

@@ -7,6 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
@@ -50,10 +51,11 @@ const noRoomBytes = 384
 // serveBatch serves the requests in a batch. Except for parts that have to wait, their proposals and reads reach the consensus
 // goroutine together, in one step.
 func serveBatch(r *request) {
-	if err := cmp.Or(r.checkReplyMin(), r.checkTerm()); err != nil {
+	if err := r.checkReplyMin(); err != nil {
 		r.Fail(err)
 		return
 	}
+	r.term = cmp.Or(stamp.TermOf(r.Msg.Header), r.term) // the KeyValue API of 0.10.0 names it in the batch
 	ask := r.Parsed.Ask.(*kvpb.Batch)
 	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts)), parts: make([]part, len(ask.Parts))}
 	b.room = int64(r.Parsed.BodyBytesMax(nil) - noRoomBytes*len(ask.Parts))

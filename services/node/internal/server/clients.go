@@ -15,12 +15,8 @@ import (
 const clientsTimeoutMax = 4 * time.Second
 
 // count adds an answered request to the usage statistics of its user and connection. It skips a batch, because each of its parts
-// is counted. It skips a forwarded request, because the forwarding node counts it. It also skips the routine reports, polls and
-// status requests of Kvorum's own services.
+// is counted. It also skips the routine reports, polls and status requests of Kvorum's own services.
 func (r *request) count(a wire.Answer, err error) {
-	if r.forwarded {
-		return
-	}
 	c := clients.Answered{Principal: r.From, Received: len(r.Msg.Subject) + len(r.Msg.Data), Sent: len(a.Body), Err: err}
 	if r.Parsed != nil {
 		c.Principal, c.Ask = r.Parsed.Principal, r.Parsed.Ask

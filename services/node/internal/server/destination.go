@@ -51,14 +51,12 @@ func (s *Server) message(a wire.Answer) *nats.Msg {
 	return &nats.Msg{Header: header, Data: a.Body}
 }
 
-// withNode adds this node's name and term to the header of an answer, unless the answer was relayed from another node.
+// withNode adds this node's name and term to the header of an answer.
 func (s *Server) withNode(header nats.Header) nats.Header {
 	if header == nil {
 		header = nats.Header{}
 	}
-	if header[api.HeaderNode] == nil {
-		header[api.HeaderNode] = []string{api.HeaderText(s.Data.Name)}
-		header[api.HeaderTerm] = []string{strconv.FormatUint(s.Raft.Role().Term, 10)}
-	}
+	header[api.HeaderNode] = []string{api.HeaderText(s.Data.Name)}
+	header[api.HeaderTerm] = []string{strconv.FormatUint(s.Raft.Role().Term, 10)}
 	return header
 }

@@ -3,8 +3,8 @@
 //
 // # The way of a request
 //
-//  1. A source fills in a request (sources.go). The sources are the bus, another node that forwards to its leader, the etcd
-//     gateway and the KeyValue API in this process, and a batch, for each of its parts.
+//  1. A source fills in a request (sources.go). The sources are the bus, a relay, another node's own request, the etcd gateway and
+//     the KeyValue API in this process, and a batch, for each of its parts. A request for the leader passes a relay first (relayed.go).
 //  2. The request passes one list of stages (stages.go), which queue, authenticate, admit, parse, limit and authorize it. Only
 //     requests for the status and the polls of fan-outs take a shorter way.
 //  3. The handler of its operation (operations.go) proposes a command (writes.go), reads the state (reads.go), or runs on the
@@ -18,7 +18,7 @@
 //   - No stage or handler blocks. A request that must wait leaves a function behind, and continues on another goroutine.
 //   - Once they are parsed, a sender's puts, deletes and transactions are proposed in their order. A write that has to wait
 //     keeps its place (request.keepPlace), and the later ones wait behind it. An urgent write, such as the release of a lock, may
-//     overtake them. So may any later write, if this node is not the leader and holds or forwards a proposal (see propose).
+//     overtake them. A write is proposed only in the Raft term for which it was sent.
 //   - A request is authorized before it reads any data. A read is authorized again in the state that answers it, and a client's
 //     command when it is applied (authorize.go). Other requests, such as membership changes, are authorized before they start.
 //   - A request is not refused merely because this node has yet to apply a new user or permission: the node first catches up

@@ -20,7 +20,7 @@ type leading struct {
 }
 
 // onLeader returns a handler for a request that needs what only the leader knows: when leases expire, who waits for a lock, or
-// which members respond. serve runs on the consensus goroutine. A node that is not the leader holds or forwards the request, as
+// which members respond. serve runs on the consensus goroutine. A node that is not the leader holds or refuses the request, as
 // it does a write.
 func onLeader(serve func(leading)) handler {
 	return func(r *request) {

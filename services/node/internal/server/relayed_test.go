@@ -1,7 +1,6 @@
 package server
 
 import (
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -64,18 +63,20 @@ func TestAddedIDDoesNotShortenTheWaitBehindLargeWrites(t *testing.T) {
 	})
 }
 
-// A relay sends a batch to the leader that it knows by then, although the batch before it may have gone to the former leader.
-func TestBatchForAFormerLeaderIsRefused(t *testing.T) {
+// A write that was sent for a former leader must not be proposed by a later one, which could put it after its connection's later writes.
+func TestWriteIsBoundToTheTermOfItsMessage(t *testing.T) {
 	s := newTestServer(t, openEmptyStore(t))
-	send := func(key string, term uint64) *replies {
-		m := batchOf(put(key))
-		m.Header.Set(stamp.HeaderTerm, strconv.FormatUint(term, 10))
-		return s.sendTo(wire.Find(m.Subject), "", m)
+	s.raft.term = 7
+	s.ServeRelayed([]relay.Relayed{{Subject: api.SubjectPut + "relayed", Header: nats.Header{}, Term: 5}})
+	m := batchOf(put("part"))
+	m.Header.Set(stamp.HeaderTerm, "6")
+	s.sendTo(wire.Find(m.Subject), "", m)
+	s.send("", put("unnamed"))
+	var terms []uint64
+	for _, p := range s.raft.proposals {
+		terms = append(terms, p.Term)
 	}
-	term := s.raft.Role().Term
-	must.DeepEqual(t, send("late", term-1).kinds(), []api.Kind{api.KindNoLeader})
-	send("current", term)
-	must.DeepEqual(t, s.raft.proposedKeys(), []string{"current"})
+	must.DeepEqual(t, terms, []uint64{5, 6, 7})
 }
 
 // Without a leader, a node answers a transaction of serializable reads itself. An empty state would report every key as missing.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"maps"
 	"sync/atomic"
 	"time"
 
@@ -12,9 +11,8 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/removals"
 	"github.com/kvorum/kvorum/internal/core/store"
-	"github.com/kvorum/kvorum/internal/natsbus"
-	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
@@ -32,7 +30,8 @@ type request struct {
 	deadline    int64           // the deadline for waits in the Raft node, as a time of Raft.Now
 	waited      time.Duration   // how long ago a relayed request arrived at its relay
 	stage       uint8           // the index in Server.stages of the request's current stage
-	forwarded   bool            // another node has forwarded it, so it is not forwarded again
+	term        uint64          // the only Raft term in which an ordered write may be proposed: the one that its relay has named, or that of its arrival
+	identified  fair.Sender     // its sender, if this node's relay has identified that
 	current     bool            // the node has caught up since the request arrived, so a refusal is final
 	uncounted   bool            // the request appears in no metric and no log
 	state       *mvcc.Published // the state that authenticate or authorize used last; nil once the handler runs
@@ -115,7 +114,7 @@ func (r *request) penalize() {
 // sendAfterPenalty sends the reply after a delay. It uses a minimal copy of the request, so that the refused value does not stay
 // in memory meanwhile.
 func (r *request) sendAfterPenalty(a wire.Answer) {
-	reply := &request{server: r.server, to: r.to}
+	reply := &request{server: r.server, op: r.op, to: r.to}
 	reply.Msg = &nats.Msg{Reply: r.Msg.Reply, Sub: r.Msg.Sub}
 	r.ticket.AfterPenalty(r.Left(), func() { reply.send(a) })
 }
@@ -154,22 +153,4 @@ func (r *request) Reply(a wire.Answer, err error) {
 		return
 	}
 	r.finish(a, nil)
-}
-
-// Message implements raftnode.Forwardable. It returns the message to forward to the leader, which carries the request's
-// principal, sender and stamp.
-func (r *request) Message() *nats.Msg {
-	header := nats.Header{api.HeaderSender: {api.HeaderText(r.Sender().Name)}}
-	maps.Copy(header, r.Msg.Header)
-	header[stamp.Header] = []string{r.stamp.String()}
-	return &nats.Msg{Subject: natsbus.As(r.From) + r.Msg.Subject, Header: header, Data: r.Msg.Data}
-}
-
-// Relay implements raftnode.Forwardable. It answers with the leader's reply, which may be an error.
-func (r *request) Relay(m *nats.Msg) {
-	var err error
-	if e := api.ParseError(m.Header, m.Data); e != nil {
-		err = e
-	}
-	r.finish(wire.Answer{Header: m.Header, Body: m.Data}, err)
 }

@@ -3,6 +3,8 @@ package server
 import (
 	"slices"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/internal/natsbus"
@@ -18,6 +20,9 @@ func (r *request) identify(principal string) fair.Sender {
 	if b := r.batch(); b != nil && principal == "" && r.Msg.Header[api.HeaderSender] == nil {
 		return b.Sender()
 	}
+	if principal == "" && r.identified.ID != 0 { // a connection is new only the first time that it is identified
+		return r.identified
+	}
 	return fair.Identify(principal, r.Msg.Header, r.ReplyTo)
 }
 
@@ -32,16 +37,23 @@ func chargedUser(principal string) string {
 // connection returns a name for the client's connection, or "" if the connection is unknown. Unlike the result of Sender, this
 // name can tell apart the connections of one user.
 func (r *request) connection() string {
-	if name := r.Msg.Header[api.HeaderSender]; len(name) > 0 {
-		return name[0]
-	}
-	if b := r.batch(); b != nil {
+	if b := r.batch(); b != nil && r.Msg.Header[api.HeaderSender] == nil {
 		return b.connection()
 	}
-	if _, inProcess := r.to.(toService); !inProcess && r.From != auth.Anonymous { // the NATS server has replaced the client's reply subject
-		return ""
+	_, inProcess := r.to.(toService)
+	return connectionOf(r.Msg.Header, r.ReplyTo, inProcess || r.From == auth.Anonymous)
+}
+
+// connectionOf names the connection of a request. ownReply says that reply is the client's own subject. The NATS server replaces
+// that of a user.
+func connectionOf(h nats.Header, reply string, ownReply bool) string {
+	if name := h[api.HeaderSender]; len(name) > 0 {
+		return name[0]
 	}
-	return fair.Inbox(r.ReplyTo)
+	if ownReply {
+		return fair.Inbox(reply)
+	}
+	return ""
 }
 
 // privileged reports whether root or one of Kvorum's services makes the request.
@@ -59,11 +71,14 @@ func (r *request) service(principal string) bool {
 // Sender implements raftnode.Scheduled.
 func (r *request) Sender() fair.Sender { return r.ticket.Sender() }
 
+// HasAddedID implements waiters.Request.
+func (r *request) HasAddedID() bool { return r.AddedID }
+
 // Priority implements raftnode.Scheduled.
 func (r *request) Priority() replica.Priority { return r.ticket.Priority() }
 
 // Proposal returns a proposal of an encoded command, with the request's stamp, and with the sender and priority with which the
 // request was admitted.
 func (r *request) Proposal(entry []byte, deadline int64, tag any) replica.Proposal {
-	return replica.Proposal{Command: r.stamped(entry), Deadline: deadline, Sender: r.Sender().Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
+	return replica.Proposal{Command: r.stamped(entry), Deadline: deadline, Sender: r.Sender().Name, Priority: r.Priority(), Tag: tag}
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
@@ -11,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/usage"
 	"github.com/kvorum/kvorum/services/node/internal/admission"
+	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // A stage is one step of a request. It returns nil to pass the request to the next stage, errRepeat, errHandedOver, or the error
@@ -68,12 +71,11 @@ func queue(r *request) error {
 	if r.batch() != nil || !r.server.admission.MayWait(r.unparsed()) {
 		return nil
 	}
-	term := r.server.Raft.Role().Term
 	queued, err := r.ticket.Queue(admission.Write{
 		Request:  r.unparsed(),
 		Source:   admission.Source{Principal: r.From, Connection: r.connection()},
 		Identify: func() fair.Sender { return r.identify(r.From) },
-		Dispatch: func() { leaveQueue(r, term) },
+		Dispatch: func() { leaveQueue(r) },
 	})
 	if queued {
 		return errHandedOver
@@ -81,30 +83,28 @@ func queue(r *request) error {
 	return err
 }
 
-var (
-	errBurstWait = api.Errorf(api.KindOverloaded, "the write has waited too long behind other large writes: try again later")
-	errBurstTerm = api.Errorf(api.KindNoLeader, "the leader changed while the write waited behind other large writes: try again")
-)
+var errBurstWait = api.Errorf(api.KindOverloaded, "the write has waited too long behind other large writes: try again later")
 
-// leaveQueue resumes a write that has waited in the queue of large writes (see the stage queue). term is the Raft term in which
-// the write arrived.
-func leaveQueue(r *request, term uint64) {
-	// If the client has set no timeout, the time spent in the queue is added to the write's deadline. That is not done for a
-	// write with a message id, or for a batch, whose parts may have message ids. Such a write may be a retry, which must run
-	// while the id of its earlier attempt is still remembered. A relay's id does not count, because its client has sent none.
-	if r.op.Name != "batch-leader" && (r.Msg.Header[api.HeaderMsgID] == nil || r.AddedID) && r.Msg.Header[api.HeaderTimeout] == nil {
+// leaveQueue resumes a write that has waited in the queue of large writes (see the stage queue).
+func leaveQueue(r *request) {
+	if mayWaitLong(r.op, r.Msg.Header, r.AddedID) {
 		waited := min(time.Since(r.Began), burstWaitMax)
 		r.timeout, r.deadline = r.timeout+waited, r.deadline+int64(waited)
 	}
-	switch {
-	case r.deadline <= r.server.Raft.Now():
+	if r.deadline <= r.server.Raft.Now() {
 		r.Fail(errBurstWait)
-	case term != r.server.Raft.Role().Term: // a later write of the same client may have reached the new leader
-		r.Fail(errBurstTerm)
-	default:
-		r.stage++
-		r.advance()
+		return
 	}
+	r.stage++
+	r.advance()
+}
+
+// mayWaitLong reports whether the time that a write spends behind other writes is added to its deadline. That is so if the client has
+// set no timeout. It is not so for a write with a message id, or for a batch, whose parts may have message ids. Such a write may be a
+// retry, which must run while the id of its earlier attempt is still remembered. A relay's id does not count, because its client has
+// sent none.
+func mayWaitLong(op *wire.Operation, h nats.Header, addedID bool) bool {
+	return op.Name != "batch-leader" && (h[api.HeaderMsgID] == nil || addedID) && h[api.HeaderTimeout] == nil
 }
 
 // authenticate finds the principal of the request. A token that this node cannot verify may be newer than the node's state. So

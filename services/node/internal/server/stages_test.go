@@ -264,9 +264,8 @@ func TestQueuedWrites(t *testing.T) {
 		proposed  []string
 		want      api.Kind
 	}{
-		"keep their order":           {func(*fakeRaft) {}, []string{"large", "small"}, success},
-		"fail after their deadline":  {func(f *fakeRaft) { f.now += int64(time.Hour) }, nil, api.KindOverloaded},
-		"fail under the next leader": {func(f *fakeRaft) { f.term++ }, nil, api.KindNoLeader},
+		"keep their order":          {func(*fakeRaft) {}, []string{"large", "small"}, success},
+		"fail after their deadline": {func(f *fakeRaft) { f.now += int64(time.Hour) }, nil, api.KindOverloaded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -346,7 +345,6 @@ func TestForwardedWriteKeepsItsStamp(t *testing.T) {
 	must.Equal(t, c.Principal, alice)
 	must.Equal(t, c.IdFloor, 5)
 	must.Equal(t, c.LoginRevision, 7)
-	must.Equal(t, s.raft.proposals[0].Passed, true)
 }
 
 func TestTokenIsStampedWithTheUsersThatVerifiedIt(t *testing.T) {

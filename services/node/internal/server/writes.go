@@ -1,7 +1,6 @@
 package server
 
 import (
-	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc"
@@ -50,11 +49,9 @@ func recallOrPropose(r *request) {
 
 func propose(r *request) {
 	p := r.Proposal(r.Parsed.Entry, r.deadline, r)
-	// A node that is not the leader may hold a client's write, or forward it. A later write can then overtake it. So a client
-	// that needs its writes in order sends api.HeaderOrdered, and gets the error no_leader instead.
-	p.Client = !slices.Contains(r.Msg.Header[api.HeaderOrdered], "true")
-	p.MsgID = r.Parsed.MsgID
+	p.Client, p.MsgID = true, r.Parsed.MsgID
 	if r.keepsOrder() {
+		p.Term = r.term
 		r.ticket.InTurn(func() { r.server.Raft.Propose(p) })
 	} else {
 		r.server.Raft.Propose(p)

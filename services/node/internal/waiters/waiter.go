@@ -21,6 +21,8 @@ type Request interface {
 	Permitted(*mvcc.Published) error
 	// Proposal returns a proposal with the request's stamp, sender and priority.
 	Proposal(entry []byte, deadline int64, tag any) replica.Proposal
+	// HasAddedID reports whether a relay has chosen the request's message id, so that the client cannot repeat it.
+	HasAddedID() bool
 	// Reply sends the answer, or the error unless that is nil.
 	Reply(wire.Answer, error)
 }
@@ -64,7 +66,11 @@ func (w *waiter) next() {
 
 // Done implements raftnode.Proposer.
 func (w *waiter) Done(res mvcc.Result) {
-	if err := w.parsed.Claim.Applied(res); err != nil {
+	err := w.parsed.Claim.Applied(res)
+	if res.Err != nil && res.Err.Message == mvcc.ErrFloorExpired.Message && w.HasAddedID() && w.parsed.Claim.Resume(w.locks.raft.State()) {
+		err = nil
+	}
+	if err != nil {
 		w.Fail(err)
 		return
 	}
@@ -99,10 +105,11 @@ func (w *waiter) outcome(p *mvcc.Published) (wire.Answer, error) {
 // Fail implements raftnode.Proposer and raftnode.Reader.
 func (w *waiter) Fail(err error) { w.Reply(wire.Answer{}, err) }
 
-// Reply answers the request. If the leader changed after the wait had begun, the error tells the client that it keeps its place
-// in the lock's queue.
+// Reply answers the request. If the leader changed after the wait had begun, the error tells the client, or its relay, that it keeps
+// its place in the lock's queue. A relay that has added the message id gets that error for every interruption, because only the relay
+// can repeat the request.
 func (w *waiter) Reply(a wire.Answer, err error) {
-	if err != nil && w.wait != nil && api.KindOf(err) == api.KindNoLeader {
+	if kind := api.KindOf(err); err != nil && w.wait != nil && (kind == api.KindNoLeader || (kind.Retryable() && w.HasAddedID())) {
 		err = lock.ErrMoved()
 	}
 	w.Request.Reply(a, err)
