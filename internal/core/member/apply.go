@@ -19,7 +19,7 @@ const ApplyEntriesMax = 1024
 type Audience interface {
 	// Applied goes to Member.Step.
 	Applied(Applied)
-	// Answer tells what became of a proposal.
+	// Answer tells what became of a proposal. A large result may come before its entry is published.
 	Answer(tag any, res mvcc.Result)
 	// Published comes with the events since the last one, after all answers.
 	Published(p *mvcc.Published, events []*kvpb.Event)
@@ -59,10 +59,9 @@ func Run(items []ApplyItem, entriesMax int) (tasks []*replica.ApplyTask) {
 	return tasks
 }
 
-// Apply brings consecutive tasks into the state as one write and tells about it.
+// Apply brings consecutive tasks into the state and tells about it, batch by batch: see mvcc.Machine.ApplyBatch.
 // The time of leases is on its way before a client can speak of its new lease.
-// It returns how many bytes of log were applied. After an error nobody was told
-// anything, and the machine is unusable.
+// It returns how many bytes of log were applied. After an error the machine is unusable.
 func Apply(machine *mvcc.Machine, tasks []*replica.ApplyTask, to Audience) (bytes int, err error) {
 	var committed []replica.Committed
 	if len(tasks) == 1 {
@@ -79,50 +78,72 @@ func Apply(machine *mvcc.Machine, tasks []*replica.ApplyTask, to Audience) (byte
 		}
 		bytes += len(c.Entry.GetData())
 	}
-	applied, err := machine.Apply(entries)
-	if err != nil {
-		return 0, fmt.Errorf("applying the log: %w", err)
+	open := progress{tasks: tasks}
+	for len(entries) > 0 {
+		applied, err := machine.ApplyBatch(entries, func(i, n int, res mvcc.Result) {
+			answerEarly(to, &committed[i], entries[i].Commands[n], n, res)
+		})
+		if err != nil {
+			return 0, fmt.Errorf("applying the log: %w", err)
+		}
+		n, p := len(applied.Results), machine.Published()
+		to.Applied(Applied{
+			Tasks: open.advance(applied.Results), Timers: applied.Timers, Roster: p.Roster, time: recordedTime(p), ended: endedIn(committed[:n], applied.Results),
+			elapsed: p.ElapsedMillis, compacted: p.Compacted, renewed: applied.Renewed, recorded: renewalsIn(committed[:n], applied.Results),
+		})
+		answer(to, committed[:n], entries[:n], applied.Results)
+		to.Published(p, applied.Events)
+		committed, entries = committed[n:], entries[n:]
 	}
-	from := 0
-	for _, t := range tasks {
-		accept(t, applied.Results[from:])
-		from += len(t.Entries)
-	}
-	p := machine.Published()
-	to.Applied(Applied{
-		Tasks: tasks, Timers: applied.Timers, Roster: p.Roster, time: recordedTime(p), ended: endedIn(committed, applied.Results),
-		elapsed: p.ElapsedMillis, compacted: p.Compacted, renewed: applied.Renewed, recorded: renewalsIn(committed, applied.Results),
-	})
-	answer(to, committed, entries, applied.Results)
-	to.Published(machine.Published(), applied.Events)
 	return bytes, nil
 }
 
-// answer gives the clients' proposals their results.
+// answer gives the clients' proposals their results, unless answerEarly has done that.
 func answer(to Audience, committed []replica.Committed, entries []mvcc.Entry, results [][]mvcc.Result) {
 	cache, caches := to.(resultCache)
 	if caches {
 		cache.Remember(entries, results)
 	}
 	var res mvcc.Result // a copy, so that completed results do not add up in memory
+	load := func(i, n int) (unanswered bool) {
+		if res = results[i][n]; caches {
+			cache.Complete(entries[i].Commands[n], &res)
+		}
+		return !res.Released()
+	}
 	for i, c := range committed {
 		for _, rp := range c.Repeats { // first, because answering may change a response
-			if res = results[i][rp.Of]; caches {
-				cache.Complete(entries[i].Commands[rp.Of], &res)
+			if load(i, rp.Of) {
+				to.Answer(rp.Tag, repeated(res))
 			}
-			res.Response, res.Duplicate = proto.Clone(res.Response), true
-			to.Answer(rp.Tag, res)
 		}
 		for n, p := range c.Proposals {
-			if internal(p.Tag) {
-				continue
+			if !internal(p.Tag) && load(i, n) {
+				to.Answer(p.Tag, res)
 			}
-			if res = results[i][n]; caches {
-				cache.Complete(entries[i].Commands[n], &res)
-			}
-			to.Answer(p.Tag, res)
 		}
 	}
+}
+
+// answerEarly is answer for command n of an entry that is not published yet. Its result is too large to keep until then.
+func answerEarly(to Audience, c *replica.Committed, cmd *command.Command, n int, res mvcc.Result) {
+	if cache, caches := to.(resultCache); caches {
+		cache.Remember([]mvcc.Entry{{Commands: []*command.Command{cmd}}}, [][]mvcc.Result{{res}})
+	}
+	for _, rp := range c.Repeats {
+		if rp.Of == n {
+			to.Answer(rp.Tag, repeated(res))
+		}
+	}
+	if n < len(c.Proposals) {
+		to.Answer(c.Proposals[n].Tag, res)
+	}
+}
+
+// repeated returns a copy of a result for a repeat of its command.
+func repeated(res mvcc.Result) mvcc.Result {
+	res.Response, res.Duplicate = proto.Clone(res.Response), true
+	return res
 }
 
 // recordedTime is the state's time. That of a restored backup does not count: it may be years old.
@@ -133,14 +154,27 @@ func recordedTime(p *mvcc.Published) int64 {
 	return p.Time
 }
 
-// accept has raft hear of the changes of members that the state machine accepted, and of
-// no others.
-func accept(t *replica.ApplyTask, results [][]mvcc.Result) {
-	for i, c := range t.Entries {
-		if _, change, err := replica.Payload(c.Entry); err == nil && change != nil && results[i][0].Err == nil {
+// progress has the tasks that are not completely applied.
+type progress struct {
+	tasks   []*replica.ApplyTask
+	applied int // the number of applied entries of tasks[0]
+}
+
+// advance takes the results of the next entries, and returns the tasks that they complete. It has raft hear of the changes of
+// members that the state machine accepted, and of no others.
+func (p *progress) advance(results [][]mvcc.Result) (done []*replica.ApplyTask) {
+	n := 0
+	for _, of := range results {
+		t := p.tasks[n]
+		if _, change, err := replica.Payload(t.Entries[p.applied].Entry); err == nil && change != nil && of[0].Err == nil {
 			t.Changes = append(t.Changes, change)
 		}
+		if p.applied++; p.applied == len(t.Entries) {
+			n, p.applied = n+1, 0
+		}
 	}
+	done, p.tasks = p.tasks[:n], p.tasks[n:]
+	return done
 }
 
 // endedIn are the member's own expiries among what was proposed.

@@ -189,8 +189,6 @@ type parts struct {
 	// carriesValues says that a feature may read the deleted values. See carriedValueBytes.
 	carriesValues bool
 
-	// Invariant: measuredBytes is the total size of the keys and values of b.Muts[:measuredMuts].
-	measuredMuts, measuredBytes int
 	// endedTimers counts the deleted keys that had a time to live.
 	endedTimers int
 
@@ -369,20 +367,13 @@ func (p *parts) add(change *pending.Version, withEvent bool) error {
 // first view and its overlay of pending writes.
 func (p *parts) spill() error {
 	b := p.b
-	for _, m := range b.Muts[p.measuredMuts:] {
-		p.measuredBytes += len(m.Key) + len(m.Value)
-	}
-	p.measuredMuts = len(b.Muts)
-	if p.measuredBytes < b.m.limits.spillBytes {
+	if b.unwrittenBytes() < b.m.limits.spillBytes {
 		return nil
 	}
 	b.Muts = b.Rows.KeepFinal(b.Muts)
-	if err := b.m.st.Write(b.Muts); err != nil {
+	if err := b.writeRows(); err != nil {
 		return err
 	}
-	clear(b.Muts) // lets the garbage collector free the mutations' keys and values
-	b.Muts = b.Muts[:0]
-	p.measuredMuts, p.measuredBytes = 0, 0
 	view, err := b.m.st.Read(b.Src.TS)
 	if err != nil {
 		return err

@@ -82,7 +82,7 @@
 //
 // # Goroutines
 //
-// Open, Apply and Trim must be called by one goroutine. Published, and what it
+// Open, Apply, ApplyBatch and Trim must be called by one goroutine. Published, and what it
 // returns, can be used by any.
 //
 // # Deviations from etcd

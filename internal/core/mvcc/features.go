@@ -207,14 +207,6 @@ func (f *features) wantValues() bool {
 	return slices.ContainsFunc(f.retainers, feature.Retainer.WantsValues)
 }
 
-// retainedBytes returns about how many bytes of replaced values the features have added to the batch.
-func (f *features) retainedBytes() (n int) {
-	for _, r := range f.retainers {
-		n += r.Written()
-	}
-	return n
-}
-
 // discardTS returns the timestamp below which the store may discard versions. That is the timestamp of the compacted revision, or
 // an earlier one if a feature still needs older values.
 func (f *features) discardTS(compacted store.TS) store.TS {

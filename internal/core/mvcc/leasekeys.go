@@ -40,7 +40,7 @@ func (b *batch) deleteLeaseKeys(l *leaseKeys) error {
 	b.expect(len(l.keys), len(l.keys))
 	return b.eachLeaseKey(l, func(v *pending.Version) error {
 		b.Changes = append(b.Changes, v)
-		return nil
+		return b.boundRows()
 	})
 }
 

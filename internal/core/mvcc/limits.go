@@ -60,9 +60,11 @@ const (
 	// removes, retentionCopyBytes the values that one log entry copies to retain them.
 	retentionStepRows  = 2048
 	retentionCopyBytes = 8 << 20
-	// retainedBatchBytesMax is how many bytes of retained rows end a write to the store. The size
-	// of the entries does not bound them: a small delete copies a large value.
-	retainedBatchBytesMax = 16 << 20
+	// batchRowBytesMax and batchResultBytesMax are how many bytes of rows, and of results, end a batch: see memory.go. Results of
+	// up to smallResultBytes are kept even beyond that.
+	batchRowBytesMax    = 16 << 20
+	batchResultBytesMax = 4 << 20
+	smallResultBytes    = 2 * api.MaxKeyBytes
 	// bucketPurgeKeysMax bounds the keys that one step of a bucket's purge or deletion visits.
 	bucketPurgeKeysMax = 4096
 	// principalBytesMax and requestHashBytesMax bound what is remembered with a
@@ -91,7 +93,7 @@ type limits struct {
 	// So many that a transaction deletes are read together, after so many of the batch.
 	prefetchKeys, prefetchAfter int
 
-	retainedBatchBytes int // after which the next entry begins another write
+	batchRowBytes, batchResultBytes int // after which the next entry begins another batch
 
 	spillBytes       int
 	listedEvents     int
@@ -128,10 +130,11 @@ var defaultLimits = limits{
 	sizes:          sizes.Limits{Versions: 64 << 10, ValueBytes: 64 << 20, RetainedRows: 8 << 10, ReplyBytes: 256 << 10},
 	live:           livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
 
-	retainedBatchBytes: retainedBatchBytesMax,
-	spillBytes:         spillBytes,
-	listedEvents:       listedEventsMax,
-	liveValueBytes:     liveValueBytesMax,
-	sampledLeaseKeys:   sampledLeaseKeys,
-	listingBytes:       listingBytesMax,
+	batchRowBytes:    batchRowBytesMax,
+	batchResultBytes: batchResultBytesMax,
+	spillBytes:       spillBytes,
+	listedEvents:     listedEventsMax,
+	liveValueBytes:   liveValueBytesMax,
+	sampledLeaseKeys: sampledLeaseKeys,
+	listingBytes:     listingBytesMax,
 }

@@ -72,7 +72,7 @@ type Applied struct {
 	Renewed []Timer
 }
 
-// Result is the outcome of one command. It has either a Response or an Err.
+// Result is the outcome of one command. It has either a Response or an Err, unless it is Released.
 type Result struct {
 	// Response is a *kvpb.PutResponse, *kvpb.DeleteRangeResponse,
 	// *kvpb.TxnResponse, *kvpb.CompactResponse, *kvpb.LeaseGrantResponse, for a
@@ -174,14 +174,30 @@ func readMeta(view store.View, index uint64) (stored.Meta, error) {
 }
 
 // Apply applies consecutive entries, the first of which follows the last one
-// applied: anything else is an error and changes nothing. All they write goes
-// down in one State.Write; they are published together after it returned. Only
-// entries that retain many megabytes of versions or change many keys, or whose ranges pass many
-// of those changes, are written and published in parts.
+// applied: anything else is an error and changes nothing. It is ApplyBatch for all
+// of them, and keeps all their results and events in memory.
 //
 // An error of the store leaves the machine unusable: whether the entries were
 // written is open, and they must be applied again after opening it anew.
 func (m *Machine) Apply(entries []Entry) (*Applied, error) {
+	all := &Applied{}
+	for {
+		a, err := m.ApplyBatch(entries[len(all.Results):], nil)
+		if err != nil {
+			return nil, err
+		}
+		all.Results, all.Events = append(all.Results, a.Results...), append(all.Events, a.Events...)
+		all.Timers, all.Renewed = append(all.Timers, a.Timers...), append(all.Renewed, a.Renewed...)
+		if len(all.Results) == len(entries) {
+			return all, nil
+		}
+	}
+}
+
+// ApplyBatch is like Apply, but applies only as many of the entries as make one batch, and at least one. They are published
+// together. A batch ends early if it writes or reads many megabytes, changes many keys, or has ranges that pass many of those
+// changes. Unless release is nil, it gets the results that exceed the batch's memory: see memory.go.
+func (m *Machine) ApplyBatch(entries []Entry, release Release) (*Applied, error) {
 	if m.failed != nil {
 		return nil, fmt.Errorf("mvcc: failed earlier: %w", m.failed)
 	}
@@ -196,7 +212,7 @@ func (m *Machine) Apply(entries []Entry) (*Applied, error) {
 	if len(entries) == 0 {
 		return &Applied{}, nil
 	}
-	applied, err := m.apply(entries)
+	applied, err := m.applyBatch(entries, release)
 	if err != nil {
 		m.failed = err
 		return nil, fmt.Errorf("mvcc: apply entries %d to %d: %w", entries[0].Index, entries[len(entries)-1].Index, err)
@@ -204,21 +220,10 @@ func (m *Machine) Apply(entries []Entry) (*Applied, error) {
 	return applied, nil
 }
 
-func (m *Machine) apply(entries []Entry) (*Applied, error) {
-	applied := &Applied{Results: make([][]Result, 0, len(entries))}
-	for len(applied.Results) < len(entries) {
-		if err := m.applyBatch(entries[len(applied.Results):], applied); err != nil {
-			return nil, err
-		}
-	}
-	return applied, nil
-}
-
-// applyBatch applies as many of the entries as make one write, and adds them to applied.
-func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
+func (m *Machine) applyBatch(entries []Entry, release Release) (*Applied, error) {
 	view, err := m.st.Read(store.EndOf(m.meta.Index))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer view.Close()
 	commands := 0
@@ -228,26 +233,20 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 	prefetch := m.prefetcher(view, entries)
 	b := newBatch(m, view, commands)
 	defer b.close()
-	if applied.Events != nil {
-		b.events, b.timers = applied.Events, applied.Timers
-	}
+	b.release = release
 	if err := m.queues.Answer(&b.Src); err != nil {
-		return err
+		return nil, err
 	}
-	for i := range entries {
+	results := make([][]Result, 0, len(entries))
+	for i := 0; i < len(entries) && (i == 0 || !b.full()); i++ {
 		prefetch(i)
-		results, err := b.entry(&entries[i])
+		of, err := b.entry(i, &entries[i])
 		if err != nil {
-			return err
+			return nil, err
 		}
-		applied.Results = append(applied.Results, results)
-		if m.features.retainedBytes() > m.limits.retainedBatchBytes || b.Src.Overlay.Costly(batchChangesMax) {
-			break
-		}
+		results = append(results, of)
 	}
-	applied.Events, applied.Timers = b.events, b.timers
-	applied.Renewed = append(applied.Renewed, b.renewed...)
-	return m.write(b)
+	return &Applied{Results: results, Events: b.events, Timers: b.timers, Renewed: b.renewed}, m.write(b)
 }
 
 // write has the store take what a batch has made, and publishes it.

@@ -73,7 +73,7 @@ func (n *modelNode) open() {
 // someLimits draws those limits anew that may differ between nodes and between releases.
 func (r *modelRun) someLimits() limits {
 	g, l := r.generator, r.limits
-	l.events, l.queueBytes, l.retainedBatchBytes = oneOf(g, 7, 200), oneOf(g, 0, lockqueue.PlaceBytes, queueBytesMax), oneOf(g, 100, retainedBatchBytesMax)
+	l.events, l.queueBytes, l.batchRowBytes = oneOf(g, 7, 200), oneOf(g, 0, lockqueue.PlaceBytes, queueBytesMax), oneOf(g, 100, batchRowBytesMax)
 	l.segmentKeys, l.tombstoneKeys, l.prefetchKeys, l.prefetchAfter = 4+g.IntN(20), 4+g.IntN(20), 2, g.IntN(3)
 	l.changeBytes = oneOf(g, 1, 30+g.IntN(300), stored.RecordBytes)
 	l.spillBytes, l.dedup.IndexBytes = oneOf(g, 0, 0, 500, spillBytes), oneOf(g, 0, 200, replyIndexBytes)

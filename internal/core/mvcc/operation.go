@@ -81,6 +81,7 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*k
 	one := b.puts.One()
 	resp := &one.resp
 	if r.PrevKv && exists {
+		resp = new(kvpb.PutResponse) // the slab would keep the previous value in memory after the result has been released
 		if b.answer.Take(len(r.Key) + int(prev.Size) + prev.RevMeta.TextBytes() + feature.KeyOverheadBytes); !b.answer.Over {
 			if resp.PrevKv, err = b.Src.KeyValue(r.Key, &prev, true); err != nil {
 				return nil, err

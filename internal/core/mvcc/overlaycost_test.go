@@ -24,7 +24,7 @@ func workOf(f *fixture, cost *costState, text string) (work int) {
 	b := newBatch(f.Machine, view, 0)
 	defer b.close()
 	cost.keys, b.Src.Live = 0, nil
-	results, err := b.entry(&e)
+	results, err := b.entry(0, &e)
 	must(f.t, err)
 	for i, res := range results {
 		if fails := strings.Contains(e.Commands[i].String(), "fails"); (res.Err != nil) != fails {

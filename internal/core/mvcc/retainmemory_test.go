@@ -32,7 +32,7 @@ func TestCopiesOfManyDeletesAreBounded(t *testing.T) {
 	for name, perEntry := range map[string]int{"in one entry": keys, "in an entry each": 1} {
 		t.Run(name, func(t *testing.T) {
 			f := newRetentionFixture(t)
-			f.limits.retention.CopyBytes, f.limits.retainedBatchBytes = limit, limit
+			f.limits.retention.CopyBytes, f.limits.batchRowBytes = limit, limit
 			f.do(retainCommand("k", 2, 0))
 			var deletes []*command.Command
 			for i := range keys {

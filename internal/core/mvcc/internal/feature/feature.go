@@ -79,9 +79,6 @@ type Retainer interface {
 	// WantsValues reports whether the Retainer may read the values that the current command deletes. A large delete then passes
 	// on the small values that its scan has read anyway.
 	WantsValues() bool
-	// Written returns about how many bytes of rows the Retainer has added to the batch. Once that number exceeds a limit, the
-	// state machine ends the batch.
-	Written() int
 	// Hold returns the oldest timestamp at which the Retainer has yet to read values, or 0. The store must keep the state at that
 	// timestamp, even if it has been compacted.
 	Hold() store.TS

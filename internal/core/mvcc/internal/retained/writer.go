@@ -56,8 +56,6 @@ type Writer struct {
 	dirty []*Rule
 	// covering is reused for the rules that cover a key.
 	covering []*Rule
-	// bytes is about how many bytes of rows the batch has written.
-	bytes int
 
 	// The remaining fields describe the current command.
 
@@ -99,9 +97,6 @@ func (w *Writer) Begin(ts store.TS, now int64) {
 		w.budget.CopyBytes = 0
 	}
 }
-
-// Written returns about how many bytes of rows the batch has written.
-func (w *Writer) Written() int { return w.bytes }
 
 // EndCommand appends the command's writes to muts.
 func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
@@ -150,7 +145,6 @@ func (w *Writer) writeRules() {
 // write by the same command replaces the first.
 func (w *Writer) write(stateKey, row []byte) {
 	mut := store.Mutation{Key: stateKey, Value: row, TS: w.ts, Delete: row == nil}
-	w.bytes += len(stateKey) + len(row)
 	if w.rows.largeDelete != nil {
 		w.rows.largeDelete.write(mut)
 		return

@@ -74,14 +74,6 @@ func (a *Applier) WantsValues() bool { return a.rules.Len() > 0 }
 // Hold implements feature.Retainer.
 func (a *Applier) Hold() store.TS { return a.rules.Hold() }
 
-// Written implements feature.Retainer.
-func (a *Applier) Written() int {
-	if a.writer == nil {
-		return 0
-	}
-	return a.writer.Written()
-}
-
 // digest adds a change that package retained reports to the state's digest, encoded as
 //
 //	'H' | tag 1 | length 4 | key | numbers, 8 each

@@ -1,0 +1,98 @@
+package mvcc
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/roster"
+)
+
+// Commands that are small in the log and large when applied must stay within the limits of a batch, and do what they do without them.
+func TestSmallCommandsWithLargeEffectsAreBounded(t *testing.T) {
+	const count, size, limit = 40, 20_000, 50_000
+	value, long := strings.Repeat("v", size), strings.Repeat("k", size/10)
+	eachKey := func(text string) (lines []string) {
+		for i := range 10 {
+			lines = append(lines, strings.ReplaceAll(text, "@", fmt.Sprint(long, i)))
+		}
+		return lines
+	}
+	large := []string{`put {key: "#" value: "` + value + `"}`}
+	for name, c := range map[string]struct {
+		setUp   []string // # stands for the number of the command
+		command string
+	}{
+		"nested range":     {large, `txn {success {put {key: "x"}} success {txn {success {range {key: "#"}}}}}`},
+		"previous value":   {large, `put {key: "#" prev_kv: true}`},
+		"previous values":  {large, `delete_range {key: "#" range_end: "#!" prev_kv: true}`},
+		"kept value":       {large, `put {key: "#" ignore_value: true}`},
+		"end of the lease": {append([]string{`lease_grant {id: 1# ttl_millis: 5000}`}, eachKey(`put {key: "#/@" lease: 1#}`)...), `lease_revoke {id: 1#}`},
+	} {
+		for _, perEntry := range []int{1, count} {
+			t.Run(fmt.Sprint(name, "/", perEntry), func(t *testing.T) {
+				bounded, free := fixtureAt(t, roster.Version), fixtureAt(t, roster.Version)
+				var commands []*command.Command
+				for i := range count {
+					numbered := strings.NewReplacer("#", fmt.Sprint(i))
+					for _, line := range c.setUp {
+						bounded.script(numbered.Replace(line))
+						free.script(numbered.Replace(line))
+					}
+					next := bounded.once(numbered.Replace(c.command))
+					next.MsgId = fmt.Sprint(i)
+					commands = append(commands, next)
+				}
+				var entries []Entry
+				for part := range slices.Chunk(commands, perEntry) {
+					entries = append(entries, Entry{Index: free.Published().Index + 1 + uint64(len(entries)), Term: 1, Time: free.now, Commands: part})
+				}
+				all, err := free.Apply(entries)
+				must(t, err)
+
+				st := &largestWrite{State: bounded.st}
+				bounded.st, bounded.limits.batchRowBytes, bounded.limits.batchResultBytes = st, limit, limit
+				got, held := applyInBatches(t, bounded.Machine, entries)
+				for i, want := range slices.Concat(all.Results...) {
+					if !proto.Equal(got[i].Response, want.Response) {
+						t.Errorf("result %d is %.100v, want %.100v", i, got[i].Response, want.Response)
+					}
+				}
+				if bounded.Published().Digest != free.Published().Digest {
+					t.Error("the limits change the digest")
+				}
+				if held > 2*limit {
+					t.Errorf("one batch held %d bytes of results", held)
+				}
+				if st.bytes > 3*limit {
+					t.Errorf("one write had %d bytes", st.bytes)
+				}
+			})
+		}
+	}
+}
+
+// applyInBatches returns the results of all commands, and the most bytes of results that a batch has held until its end.
+func applyInBatches(t *testing.T, m *Machine, entries []Entry) (results []Result, held int) {
+	for len(entries) > 0 {
+		released := map[[2]int]Result{}
+		a, err := m.ApplyBatch(entries, func(i, n int, res Result) { released[[2]int{i, n}] = res })
+		must(t, err)
+		bytes := 0
+		for i, of := range a.Results {
+			for n, res := range of {
+				bytes += proto.Size(res.Response)
+				if res.Released() {
+					res = released[[2]int{i, n}]
+				}
+				results = append(results, res)
+			}
+		}
+		held, entries = max(held, bytes), entries[len(a.Results):]
+	}
+	return results, held
+}
