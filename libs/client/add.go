@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 )
 
 // ErrSumOmitted is the error of a repeated Add whose key was purged after the first attempt. Do not repeat it again.
@@ -13,11 +14,16 @@ var ErrSumOmitted = errors.New("the addition has taken effect, but its sum is no
 // addition that would cross it fails with ErrCompareFailed, and so does its whole transaction.
 func WithBound(n int64) WriteOption { return func(o *writeOptions) { o.bound = &n } }
 
+// RenewTTL is like WithTTL, but an addition also starts the time to live again if the key has one. So the counter expires that
+// long after its last addition.
+func RenewTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.ttl, o.renew = d, true } }
+
 // Add adds amount to the value of a key in one request, and returns the sum. The value is a decimal integer, and a missing key
 // counts as 0. Another value, or a sum beyond 64 bits, is ErrBadRequest. Add needs the permissions to read and write the key, and
 // cluster version 10.
 //
-// The key keeps its lease or time to live, unless WithLease or WithTTL gives it another. A time to live starts again.
+// The key expires when it would have without the addition: WithTTL applies only to a key that has no time to live. RenewTTL and
+// WithLease apply to any key. Before cluster version 11, each addition starts the time to live again.
 //
 // The addition takes effect at most once. After ErrTimeout its outcome is unknown: to repeat it safely, use MsgID.
 func (c *Client) Add(ctx context.Context, key string, amount int64, opts ...WriteOption) (int64, error) {

@@ -24,6 +24,8 @@ func putOp(key string, value []byte, o writeOptions) Op {
 	req.Add, req.Bound = o.add, o.bound
 	if o.neverExpires {
 		req.OwnTtlMillis = -1
+	} else if o.renew {
+		req.OwnTtlMillis = req.TtlMillis
 	}
 	err := o.checkInTxn(Key(key))
 	if err == nil {

@@ -25,6 +25,7 @@ type writeOptions struct {
 	bucketOwned  bool
 	keepLease    bool
 	neverExpires bool
+	renew        bool
 	add, bound   *int64
 }
 
@@ -41,7 +42,7 @@ func WithLease(id int64) WriteOption { return func(o *writeOptions) { o.lease = 
 // WithTTL gives a put key a time to live of its own, of whole milliseconds from
 // api.MinTTLMillis on: it is deleted that long after its last put, and watchers
 // are told that it expired. A later put without WithTTL makes it stay. Not
-// together with WithLease; 0 is none.
+// together with WithLease; 0 is none. Additions differ: see Client.Add.
 func WithTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.ttl = d } }
 
 // KeepLease leaves a put key with the lease or the time to live that it has; the latter starts again. The
@@ -98,7 +99,7 @@ func (c *Client) put(ctx context.Context, key string, value []byte, o writeOptio
 		return nil, err
 	}
 	tokens, err := subject.Encode(s.key)
-	if err != nil || o.prev || o.keepLease || o.bucketOwned || o.neverExpires {
+	if err != nil || o.prev || o.keepLease || o.bucketOwned || o.neverExpires || o.renew {
 		return c.putByTxn(ctx, key, value, o)
 	}
 	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectPut + tokens, Header: o.header(), Body: value, Write: true}, true)

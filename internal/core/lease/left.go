@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// KeyLeft returns what is left of a key's own time to live as of the last Advance, and the mod revision
-// that its timer belongs to. Both are 0 if the key has no timer.
-func (c *Clock) KeyLeft(key string) (leftMillis, modRevision int64) {
+// KeyLeft returns what is left of a key's own time to live as of the last Advance, and the generation
+// of its timer. Both are 0 if the key has no timer.
+func (c *Clock) KeyLeft(key string) (leftMillis, generation int64) {
 	t := c.keys[key]
 	if t == nil {
 		return 0, 0

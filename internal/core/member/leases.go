@@ -156,7 +156,7 @@ func (l *Leases) Renew(id, now int64) (ttlMillis int64, err error) { return l.cl
 func (l *Leases) Left(id int64) (ttlMillis, leftMillis int64, ok bool) { return l.clock.Left(id) }
 
 // KeyLeft is as lease.Clock.KeyLeft.
-func (l *Leases) KeyLeft(key string) (leftMillis, modRevision int64) { return l.clock.KeyLeft(key) }
+func (l *Leases) KeyLeft(key string) (leftMillis, generation int64) { return l.clock.KeyLeft(key) }
 
 // ByExpiry is as lease.Clock.ByExpiry.
 func (l *Leases) ByExpiry(ids []int64) []int64 { return l.clock.ByExpiry(ids) }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/api"
@@ -35,6 +36,22 @@ func checkAddition(r *kvpb.PutRequest, size *int) *api.Error {
 	}
 	*size += sumBytesMax
 	return nil
+}
+
+// keepsDeadline reports whether an addition leaves its key's time to live running, from capability.AdditionsKeepDeadlines on. Its
+// own ttl then has no effect. With ignore_lease or own_ttl, it starts the time to live again, as any other put does.
+func keepsDeadline(r *kvpb.PutRequest, prev *stored.Record) bool {
+	return prev.TTL != 0 && r.Lease == 0 && !r.IgnoreLease && r.OwnTtlMillis == 0
+}
+
+// newCounter returns the time to live and the ownership of a key that an addition creates. The KeyValue API has no additions, so
+// such a key belongs to its bucket as if it had been created through it.
+func (b *batch) newCounter(r *kvpb.PutRequest) (ttlMillis int64, o ownership) {
+	owner := b.m.features.ownerOf(r.Key)
+	if owner == nil || r.Lease != 0 || r.OwnTtlMillis == bucket.NoExpiry {
+		return r.TtlMillis, ownership{owned: owner != nil}
+	}
+	return owner.TTL(r.Key, r.TtlMillis), ownership{owned: true, ttlMillis: r.TtlMillis}
 }
 
 // sumOf returns the value that an addition gives its key. prev is the key's record with its value, if the key exists.

@@ -187,9 +187,14 @@ func (f *features) admit() error {
 	return nil
 }
 
-// claims reports whether a feature owns a key that is being created by a put with bucket_owned.
-func (f *features) claims(key []byte) bool {
-	return slices.ContainsFunc(f.owners, func(o feature.Owner) bool { return o.Claims(key) })
+// ownerOf returns the feature that owns a key which is being created by an addition or by a put with bucket_owned, or nil.
+func (f *features) ownerOf(key []byte) feature.Owner {
+	for _, o := range f.owners {
+		if o.Claims(key) {
+			return o
+		}
+	}
+	return nil
 }
 
 // compacted tells the features of a compaction. index is the log entry that created the revision to which the store is compacted.

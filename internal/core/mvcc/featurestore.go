@@ -115,10 +115,7 @@ func (s *featureStore) SetTTLs(changes []buckets.TTL) error {
 		return nil
 	}
 	b := s.b
-	started := map[string]int64{} // the rows of these timers are not in the view yet
-	for _, t := range b.timers {
-		started[string(t.Key)] = t.Since
-	}
+	startOf := b.ttlStarts()
 	for _, c := range changes {
 		prev, _, err := b.Src.Get(c.Key)
 		if err != nil {
@@ -128,16 +125,14 @@ func (s *featureStore) SetTTLs(changes []buckets.TTL) error {
 		if rec.Value, err = b.Src.Value(c.Key, &prev); err != nil {
 			return err
 		}
-		since, known := started[string(c.Key)]
-		if prev.TTL == 0 {
-			since = b.m.elapsed
-		} else if !known {
-			if since, err = stored.ReadTTLSince(b.Src.View, c.Key); err != nil {
+		start := stored.TTLStart{Generation: uint64(prev.Mod), Since: b.m.elapsed}
+		if prev.TTL != 0 {
+			if start, err = startOf(c.Key); err != nil {
 				return err
 			}
 		}
 		rec.TTL, v.Key, v.TS, v.Rec = c.Millis, c.Key, b.Src.TS, &rec
-		keepTTLSince(b, c.Key, &prev, &rec, since)
+		keepTTLSince(b, c.Key, &prev, &rec, start)
 		b.WriteRecord(v, prev.Chunks())
 		b.Src.Overlay.Put(v)
 		b.m.digest.Loaded(v)

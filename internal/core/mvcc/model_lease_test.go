@@ -42,7 +42,7 @@ func (t *modelTxn) expire(r *command.Expire) *kvpb.LeaseRevokeResponse {
 	}
 	resp := &kvpb.LeaseRevokeResponse{}
 	for _, k := range r.Keys {
-		if kv := t.now[string(k.Key)]; kv.GetTtlMillis() != 0 && kv.ModRevision == k.ModRevision {
+		if kv := t.now[string(k.Key)]; kv.GetTtlMillis() != 0 && (kv.ModRevision == k.ModRevision || t.m.generation(kv) == k.ModRevision) {
 			t.remove(string(k.Key), true)
 			resp.Deleted++
 		}
@@ -99,7 +99,7 @@ func timersOf(m *model, s state) timers {
 	}
 	for _, kv := range s {
 		if kv.TtlMillis != 0 {
-			live.add([]Timer{{Key: kv.Key, TTLMillis: kv.TtlMillis, Generation: uint64(kv.ModRevision), Since: m.elapsedAt[kv.ModRevision]}})
+			live.add([]Timer{{Key: kv.Key, TTLMillis: kv.TtlMillis, Generation: uint64(m.generation(kv)), Since: m.elapsedAt[m.generation(kv)]}})
 		}
 	}
 	return live

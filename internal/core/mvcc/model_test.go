@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"maps"
-	"math/big"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/roster"
@@ -39,9 +39,10 @@ type model struct {
 	restored   int64          // the revision with which a restored cluster began
 	skipped    map[int64]bool // the revisions that restores have skipped
 	elapsed    int64
-	elapsedAt  map[int64]int64 // by revision
-	untallied  int64           // the last revision before cluster version 7, whose markers a bucket counts even if they are hidden
-	eventsLost bool            // the backup had no room for its events
+	elapsedAt  map[int64]int64          // by revision
+	timerOf    map[*kvpb.KeyValue]int64 // the generations of the timers that additions have left running; see generation
+	untallied  int64                    // the last revision before cluster version 7, whose markers a bucket counts even if they are hidden
+	eventsLost bool                     // the backup had no room for its events
 }
 
 // modelLease is a lease; its keys are those of the state that name it.
@@ -70,7 +71,7 @@ func newModel(ids, leaseKeys int) *model {
 	return &model{
 		states: []state{{}, {}}, events: make([][]*kvpb.Event, 2), ids: ids, leases: map[int64]modelLease{}, leaseKeys: leaseKeys,
 		elapsedAt: map[int64]int64{}, roster: &command.Roster{}, users: auth.NewState(), history: map[string][]modelVersion{}, rules: map[ruleName]*modelRule{},
-		quotas: map[ruleName]modelQuota{}, entryOf: map[int64]uint64{},
+		quotas: map[ruleName]modelQuota{}, entryOf: map[int64]uint64{}, timerOf: map[*kvpb.KeyValue]int64{},
 	}
 }
 
@@ -118,7 +119,8 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 		t.revMeta = stored.RevisionMeta{Time: m.now, Author: auth.NewView(m.users).User(c.Principal).GetName(), Note: c.Note}
 	}
 	var res Result
-	if original := m.original(c); original != nil && t.permit(c) == nil {
+	permitted := t.permit(c) == nil
+	if original := m.original(c); original != nil && permitted {
 		res.Response, res.Duplicate = original, true
 	} else if resp, err := t.command(c); err != nil {
 		res.Err = err
@@ -152,7 +154,8 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 	}
 	m.age()
 	res.Revision = m.revision()
-	if c.MsgId != "" && (c.GetBucketSet() == nil || kindOf(res) != api.KindUnavailable) { // that one can be retried
+	retryable := c.GetBucketSet() != nil && kindOf(res) == api.KindUnavailable || !permitted && capability.RefusalsNotRemembered.In(m.roster)
+	if c.MsgId != "" && !retryable {
 		m.remember(remembered{c: c, res: res})
 	}
 	return res
@@ -282,8 +285,7 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 		}
 	}
 	if r.Add != nil {
-		var err *api.Error
-		if kv.Value, err = modelSum(r, old); err != nil {
+		if err := t.m.add(r, old, kv); err != nil {
 			return nil, err
 		}
 	}
@@ -315,24 +317,6 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 		resp.PrevKv = old
 	}
 	return resp, nil
-}
-
-// modelSum is the value after an addition to a key, which is nil if it does not exist.
-func modelSum(r *kvpb.PutRequest, old *kvpb.KeyValue) ([]byte, *api.Error) {
-	sum := new(big.Int)
-	if old != nil {
-		if _, ok := sum.SetString(string(old.Value), 10); !ok || !sum.IsInt64() {
-			return nil, &api.Error{Kind: api.KindBadRequest}
-		}
-	}
-	amount := big.NewInt(*r.Add)
-	if !sum.Add(sum, amount).IsInt64() {
-		return nil, &api.Error{Kind: api.KindBadRequest}
-	}
-	if r.Bound != nil && sum.Cmp(big.NewInt(*r.Bound))*amount.Sign() > 0 {
-		return nil, &api.Error{Kind: api.KindCompareFailed, ModRevision: old.GetModRevision()}
-	}
-	return []byte(sum.String()), nil
 }
 
 func (s state) keys(key, end []byte) []string {

@@ -183,7 +183,7 @@ func (m *model) restore(to modelReader, bump int64) {
 		to.fatalf("the restored leases are %v, want %v", leases, m.leases)
 	}
 	m.untallied = 0
-	m.leases, m.elapsed, m.elapsedAt = leases, 0, map[int64]int64{}
+	m.leases, m.elapsed, m.elapsedAt, m.timerOf = leases, 0, map[int64]int64{}, map[*kvpb.KeyValue]int64{}
 	for name, q := range m.quotas {
 		q.history = nil
 		m.quotas[name] = q

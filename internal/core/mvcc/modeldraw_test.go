@@ -114,7 +114,7 @@ func (g *generator) anyCommand() *command.Command {
 	if len(m.window) > 0 && g.chance(4) {
 		return oneOf(g, m.window...).c
 	}
-	if m.roster.Version < roster.Version && g.chance(10) {
+	if m.roster.Version < roster.Unreleased && g.chance(10) {
 		return g.sent(g.change(), auth.System)
 	}
 	for {
@@ -174,7 +174,7 @@ func (g *generator) change() *command.Command {
 	if err != nil {
 		panic(err)
 	}
-	if g.model.roster.Version == roster.Version {
+	if g.model.roster.Version == roster.Unreleased {
 		change.Change = &command.Change_Update{Update: &command.Member{Id: 1, PeerAddress: fmt.Sprint("n:", g.IntN(9))}}
 	}
 	return &command.Command{Op: &command.Command_Change{Change: change}}

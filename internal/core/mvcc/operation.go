@@ -26,7 +26,7 @@ func (b *batch) Put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) {
 	return b.putOwned(r, nil, ownership{})
 }
 
-// ownership is what a put through a bucket adds to a record.
+// ownership is what a put through a bucket, or an addition in one, adds to a record.
 type ownership struct {
 	owned     bool  // if the put creates the key
 	ttlMillis int64 // see stored.Record.OwnTTL
@@ -66,6 +66,15 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*k
 	if keepsOwnTTL {
 		o.ttlMillis = prev.OwnTTL
 	}
+	keepsTimer := false
+	if r.Add != nil && capability.AdditionsKeepDeadlines.In(b.roster) {
+		switch keepsTimer = keepsDeadline(r, &prev); {
+		case keepsTimer:
+			rec.TTL, o.ttlMillis = prev.TTL, prev.OwnTTL
+		case !exists:
+			rec.TTL, o = b.newCounter(r)
+		}
+	}
 	var sum []byte
 	if r.Add != nil {
 		sum, err = sumOf(r, &prev, exists)
@@ -91,12 +100,14 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*k
 	if err := b.attach(r.Key, prev.Lease, rec.Lease); err != nil {
 		return nil, err
 	}
-	b.keepTTL(r.Key, &prev, &rec)
+	if !keepsTimer {
+		b.keepTTL(r.Key, &prev, &rec)
+	}
 	v := b.Versions.One()
 	v.Key, v.TS, v.Rec, v.Adds = r.Key, b.Src.TS, b.Records.One(), adds
 	*v.Rec, v.Replaced = rec, prev.Size
 	if r.BucketOwned {
-		o.owned = b.m.features.claims(r.Key)
+		o.owned = b.m.features.ownerOf(r.Key) != nil
 	}
 	v.Rec.RevMeta, v.Rec.OwnTTL, v.Rec.Owned = b.RevMeta, cmp.Or(r.OwnTtlMillis, o.ttlMillis), prev.Owned || (o.owned && !exists)
 	b.Write(v, prev.Chunks())

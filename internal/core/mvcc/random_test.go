@@ -142,7 +142,7 @@ func (g *generator) expire() *command.Expire {
 	e := &command.Expire{}
 	for range 1 + g.IntN(4) {
 		k := &command.ExpireKey{Key: g.key()}
-		if k.ModRevision = g.model.states[g.model.revision()][string(k.Key)].GetModRevision(); g.chance(20) {
+		if k.ModRevision = g.model.generation(g.model.current()[string(k.Key)]); g.chance(20) {
 			k.ModRevision = g.rev()
 		}
 		e.Keys = append(e.Keys, k)

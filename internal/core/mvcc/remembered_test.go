@@ -25,7 +25,7 @@ cluster version on. Do not edit the results of a released cluster version.`
 //	COMMAND => SIZE [ERROR]   a command in prototext, and what its result counts in the window
 //	N x COMMAND               setup: N commands, in which # stands for 0 to N-1
 func TestRememberedResultsAreStable(t *testing.T) {
-	for _, name := range []string{"version0", "version1", "version2", "version3", "quotas", "version7", "version10"} {
+	for _, name := range []string{"version0", "version1", "version2", "version3", "quotas", "version7", "version10", "refusals"} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join("testdata", "remembered", name)
 			text, err := os.ReadFile(path)

@@ -53,6 +53,9 @@ type History struct {
 	// none. A revision of such keys alone needs nobody to explain it. What expired
 	// needs nobody either.
 	Others func(key []byte) bool
+	// DeadlinesKeptFrom is the first revision in which additions leave their key's time to live alone, as they do from
+	// capability.AdditionsKeepDeadlines on; 0: none.
+	DeadlinesKeptFrom int64
 	// markers: Ops may include markers.
 	markers bool
 }

@@ -53,6 +53,7 @@ func (h *History) order() (o *owners, ordered, reads []*call, err error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	t.deadlinesKeptFrom = h.DeadlinesKeptFrom
 	answered, unknown, refused, err := h.calls()
 	if err != nil {
 		return nil, nil, nil, err

@@ -130,6 +130,9 @@ func (r *run) put(q *kvpb.PutRequest) (*kvpb.PutResponse, error) {
 		kv.Lease, kv.TtlMillis = old.GetLease(), old.GetTtlMillis()
 	}
 	if q.Add != nil {
+		if from := r.t.deadlinesKeptFrom; from != 0 && rev >= from && old.GetTtlMillis() != 0 && q.Lease == 0 && q.OwnTtlMillis == 0 {
+			kv.TtlMillis = old.TtlMillis
+		}
 		var err error
 		if kv.Value, err = sum(q, old); err != nil {
 			return nil, err

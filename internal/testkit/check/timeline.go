@@ -15,6 +15,8 @@ type timeline struct {
 	revisions [][]*kvpb.Event // of start+1 and so on
 	keys      []string        // every key that ever existed, in order
 	versions  [][]version     // of each of keys
+
+	deadlinesKeptFrom int64 // see History
 }
 
 // version is a key since a revision; kv is nil while it does not exist.

@@ -69,6 +69,7 @@ func (k *kv) late(a *asking, sent int64, resp proto.Message, err error, repeated
 // are not the clients' own are recorded as of then.
 func (k *kv) committed(e mvcc.Entry, a *mvcc.Applied) {
 	k.h.Events = append(k.h.Events, a.Events...)
+	k.additions(e, a)
 	for i, c := range e.Commands {
 		op, ok := c.Op.(*command.Command_Compact)
 		if resp := a.Results[0][i].Response; ok && resp != nil && !strings.HasPrefix(c.MsgId, kvPrefix) {

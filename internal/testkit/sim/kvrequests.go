@@ -84,7 +84,7 @@ func (c *kvClient) addition() *kvpb.PutRequest {
 	switch c.w.rng.IntN(20) {
 	case 0:
 		q.Key = c.key()
-	case 1:
+	case 1, 2, 3:
 		q.TtlMillis = c.w.between(100, 2000) / ms
 	}
 	return q

@@ -25,10 +25,14 @@ const (
 
 // upgrade raises the cluster version step by step to the newest, as a leader does.
 func (w *world) upgrade() {
+	pause := int64(1)
 	if n := w.leader(); n != nil && n.whole() {
 		r := n.machine.Published().Roster
-		if r.GetVersion() == roster.Version {
+		if r.GetVersion() == roster.Unreleased {
 			return
+		}
+		if r.GetVersion() == roster.Unreleased-2 { // the log must have enough of the last two versions
+			pause = 10
 		}
 		ready := r
 		if r.GetVersion() == 0 {
@@ -42,7 +46,7 @@ func (w *world) upgrade() {
 		n.arrive(func() { n.propose(c, &request{applied: func(mvcc.Result) {}, refuse: func() {}}) })
 	}
 	if !w.ending {
-		w.after(w.between(100, 500), w.upgrade)
+		w.after(pause*w.between(100, 500), w.upgrade)
 	}
 }
 

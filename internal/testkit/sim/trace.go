@@ -48,6 +48,8 @@ type Report struct {
 	Steps, Messages, Entries    int
 	Checks                      int
 	SimulatedMillis             int64
+	// Additions to a key with a time to live, by what they did to its timer.
+	RestartedTTLs, KeptDeadlines int
 	// Faults counts by kind, in the order of the fields of Weights.
 	Faults [faultKinds]int
 	// Trace is a digest of everything that happened, in order: it is equal for

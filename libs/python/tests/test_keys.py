@@ -54,6 +54,10 @@ def test_add(kv: Any) -> None:
             kv.add(key, amount)
     with pytest.raises(TypeError):
         kv.add("/n", 1.5)
+    with pytest.raises(kvorum.BadRequest):
+        kv.add("/n", renew=True)
+    kv.add("/n", ttl=7200, renew=True)
+    assert kv.get("/n").ttl == 7200
 
 
 def test_random_keys_and_values_round_trip(kv: Any) -> None:

@@ -61,7 +61,7 @@ export class Kvorum {
 
   /** Adds to a key's value, a decimal integer, and returns the sum. A missing key counts as 0. */
   async add(key: Data, amount = 1, options: Addition & WriteOptions = {}): Promise<number> {
-    const { note, signal, ...addition } = only(options, "bound", "ttl", "lease", "note", "signal");
+    const { note, signal, ...addition } = only(options, "bound", "ttl", "renew", "lease", "note", "signal");
     return (await this.txn().add(key, amount, addition).commit({ note, signal })).results[0] as number;
   }
 

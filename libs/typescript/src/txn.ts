@@ -24,8 +24,13 @@ export interface Lifetime {
   lease?: { readonly id: string } | string;
 }
 
-/** An addition without ttl and lease leaves the key with the one that it has. */
+/**
+ * The key of an addition expires when it would have without it: ttl applies only to a key that has none.
+ * Before cluster version 11, each addition starts the ttl again.
+ */
 export interface Addition extends Lifetime {
+  /** Starts ttl again, also if the key has one. */
+  renew?: boolean;
   /** The lowest sum for a negative amount, and the highest for a positive one. Crossing it fails with compare_failed. */
   bound?: number;
 }
@@ -184,10 +189,15 @@ export class Txn {
 
   /** Adds to a counter, like the client's add. Crossing the bound fails the whole transaction. */
   add(key: Data, amount = 1, options: Addition = {}): this {
-    const { bound } = only(options, "bound", "ttl", "lease");
+    const { bound, renew } = only(options, "bound", "ttl", "renew", "lease");
     const numbers: Message = { add: integer("amount", amount, Number.MIN_SAFE_INTEGER) };
     if (bound !== undefined) numbers.bound = integer("bound", bound, Number.MIN_SAFE_INTEGER);
-    this.#branch.push({ put: { ...keyField("key", binaryKey(key)), ...numbers, ...lifetimeFields(options) } });
+    const expiry = lifetimeFields(options);
+    if (renew === true) {
+      if (expiry.ttl === undefined) throw new KvorumError("bad_request", "renew needs a ttl");
+      numbers.own_ttl = expiry.ttl;
+    }
+    this.#branch.push({ put: { ...keyField("key", binaryKey(key)), ...numbers, ...expiry } });
     return this;
   }
 

@@ -77,6 +77,9 @@ withClient("additions", async (kv) => {
   for (const refused of [["/text"], ["/n", 1.5], ["/n", -1, 0], ["/n", -1, { floor: 0 }]]) {
     await assert.rejects(kv.add(...refused), { kind: "bad_request" });
   }
+  await assert.rejects(kv.add("/n", 1, { renew: true }), { kind: "bad_request" });
+  await kv.add("/n", 1, { ttl: 2 * ttl, renew: true });
+  assert.equal((await kv.get("/n")).ttl, 2 * ttl);
 });
 
 withClient("a view yields a snapshot after each change", async (kv) => {

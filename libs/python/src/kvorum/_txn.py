@@ -166,12 +166,18 @@ class Add(Operation):
         bound: int | None = None,
         *,
         ttl: Duration | None = None,
+        renew: bool = False,
         lease: LeaseRef | None = None,
     ) -> None:
         numbers = {"add": integer("amount", amount, _INT64_MIN)}
         if bound is not None:
             numbers["bound"] = integer("bound", bound, _INT64_MIN)
-        self._message = {"put": field("key", key_bytes(key)) | numbers | lifetime(ttl, lease)}
+        expiry = lifetime(ttl, lease)
+        if renew:
+            if ttl is None:
+                raise BadRequest("renew needs a ttl")
+            expiry["own_ttl"] = expiry["ttl"]
+        self._message = {"put": field("key", key_bytes(key)) | numbers | expiry}
 
 
 class Delete(Operation):

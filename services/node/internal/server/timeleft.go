@@ -39,7 +39,7 @@ func keyWithoutValue(p *mvcc.Published, key []byte) (*kvpb.KeyValue, error) {
 // keyLeft answers with the time until a key expires, by its lease or by its own TTL. lease is the id of the lease that the key
 // had when the caller looked it up, shortly before.
 func keyLeft(r leading, key []byte, lease int64) {
-	ownLeft, modRevision := r.member.Leases.KeyLeft(string(key))
+	ownLeft, generation := r.member.Leases.KeyLeft(string(key))
 	leaseTTL, leaseLeft, timed := r.member.Leases.Left(lease)
 	r.member.ReadInTerm(confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
 		if err := p.CheckRemovals(r.Parsed.Ask); err != nil {
@@ -56,10 +56,13 @@ func keyLeft(r leading, key []byte, lease int64) {
 			return nil, api.Errorf(api.KindUnavailable, "the key got another lease during the request: try again")
 		case kv.Lease != 0:
 			resp.TtlMillis, resp.LeftMillis = leaseTTL, leaseLeft
-		case kv.TtlMillis != 0 && kv.ModRevision == modRevision:
-			resp.LeftMillis = ownLeft
+		case kv.TtlMillis != 0:
+			var current uint64
+			if current, err = p.KeyGeneration(key); current == uint64(generation) {
+				resp.LeftMillis = ownLeft
+			}
 		}
-		return resp, nil
+		return resp, err
 	}))
 }
 

@@ -102,6 +102,12 @@ func bucketAt(it store.Iterator) (*kvpb.Bucket, error) {
 	return decode(it.Key(), encoded)
 }
 
+// TTL implements feature.Owner.
+func (a *Applier) TTL(key []byte, askedMillis int64) int64 {
+	ofBucket := a.buckets.Find(string(api.BucketOf(key))).Settings.TtlMillis
+	return cappedTTL(cmp.Or(askedMillis, ofBucket), ofBucket)
+}
+
 // followingTTL returns the time to live of a key after its bucket's time to live has changed from old to next.
 func followingTTL(key Record, old, next int64) int64 {
 	switch {

@@ -14,7 +14,7 @@ import (
 //
 //	lease       ttl in milliseconds | TS of the grant | attached keys | [since] | [owner] | stored.Lease.Inline
 //	attachment  none
-//	ttl         ttl in milliseconds | mod revision of the key | [since]
+//	ttl         ttl in milliseconds | stored.TTLStart.Generation | [since]
 //	segment     index of the entry | live keys at its end | stored.AppendSteps
 func (b *Batch) Row(stateKey, tail []byte, words ...uint64) store.Mutation {
 	value := row.Append(b.Arena.Alloc(row.HeaderBytes+8*len(words)+len(tail)), stateKey, tail, words...)

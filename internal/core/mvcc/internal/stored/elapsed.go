@@ -41,11 +41,18 @@ func TTLSince(stateKey, tail []byte) (int64, error) {
 	return 0, fmt.Errorf("%w: row %q has a tail of %d bytes", store.ErrCorrupt, stateKey, len(tail))
 }
 
-// ReadTTLSince returns the elapsed time (see ElapsedKey) at which the timer of a key's time to live started.
-func ReadTTLSince(view store.View, key []byte) (int64, error) {
-	stateKey, tail := AppendTTLKey(nil, key), []byte(nil)
-	if _, err := row.Get(view, stateKey, make([]uint64, 2), &tail); err != nil {
-		return 0, err
+// TTLStart says when the timer of a key's time to live started.
+type TTLStart struct {
+	Generation uint64 // the revision of the put that started it; additions may have changed the key since
+	Since      int64  // the elapsed time: see ElapsedKey
+}
+
+// ReadTTLStart returns the start of a key's time to live, which is zero if the key has none.
+func ReadTTLStart(view store.View, key []byte) (TTLStart, error) {
+	stateKey, words, tail := AppendTTLKey(nil, key), make([]uint64, 2), []byte(nil)
+	if _, err := row.Get(view, stateKey, words, &tail); err != nil {
+		return TTLStart{}, err
 	}
-	return TTLSince(stateKey, tail)
+	since, err := TTLSince(stateKey, tail)
+	return TTLStart{Generation: words[1], Since: since}, err
 }
