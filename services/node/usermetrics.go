@@ -21,7 +21,7 @@ var userFamilies = []monitor.Family[*sample]{
 		ofUsers(func(u clients.Series) int64 { return u.Usage.Watches })),
 	monitor.Gauges("kvorum_user_leases", "Leases of a user in the cluster.", userLabel,
 		ofUsers(func(u clients.Series) int64 { return u.Usage.Leases })),
-	monitor.Counters("kvorum_user_throttled_total", "Times that a user exceeded a limit (connections, watches, leases, rate, write_rate).", []string{monitor.LabelUser, "limit"},
+	monitor.Counters("kvorum_user_throttled_total", "Times that a user exceeded a limit (connections, watches, leases, rate, write_rate), or waited for a rate (rate_delayed).", []string{monitor.LabelUser, "limit"},
 		func(s *sample, add func(float64, ...string)) {
 			for _, u := range s.users {
 				for limit, n := range u.Throttled {

@@ -2,6 +2,10 @@ package usage
 
 import "time"
 
+// TurnWaitMax is how long a request over its user's rate may wait for its turn. It is refused if it would have to wait longer. The
+// wait and a commit together must fit into half a second, which is the default timeout of nats-py.
+const TurnWaitMax = 250 * time.Millisecond
+
 // Bucket is a token bucket that holds at most one second's worth of tokens. Its balance can become negative, so a write that
 // needs more tokens than that is allowed too, and delays the following writes.
 type Bucket struct {

@@ -46,7 +46,7 @@ func (a *account) administrator() bool { return slices.Contains(a.user.GetRoles(
 type counters struct {
 	// These totals never decrease. received and sent are bytes, as seen from the node.
 	requests, refusals, received, sent atomic.Int64
-	// throttled counts, for each limit, how often it has refused or ended a request, connection or watch. throttledAt is the last
+	// throttled counts, for each limit, how often it has delayed, refused or ended a request, connection or watch. throttledAt is the last
 	// time that any limit did so, in Unix seconds, or 0.
 	throttled   [len(limitNames)]atomic.Int64
 	throttledAt atomic.Int64
@@ -65,12 +65,14 @@ const (
 	limitLeases
 	limitRate
 	limitWriteRate
+	// limitDelayed stands for both rates when they delay a request. An alert takes their own counts for refusals.
+	limitDelayed
 )
 
 // limitNames are the labels of the limits in metrics.
-var limitNames = [...]string{"connections", "watches", "leases", "rate", "write_rate"}
+var limitNames = [...]string{"connections", "watches", "leases", "rate", "write_rate", "rate_delayed"}
 
-// throttle records that a limit has refused or ended n requests, connections or watches.
+// throttle records that a limit has delayed, refused or ended n requests, connections or watches.
 func (c *counters) throttle(by limit, n int64) {
 	if n > 0 {
 		c.throttled[by].Add(n)

@@ -117,24 +117,41 @@ func TestRates(t *testing.T) {
 		{2001, app, put, 1, 0},
 		{60_000, app, get, 0, 0}, {60_000, app, get, 0, 0}, {60_000, app, get, 0, 500},
 	} {
-		err := f.Admit(step.principal, step.ask, step.bytes, start.Add(time.Duration(step.millis)*time.Millisecond))
+		_, err := f.Admit(step.principal, step.ask, step.bytes, start.Add(time.Duration(step.millis)*time.Millisecond), time.Minute)
 		if got := retryAfter(err).Round(time.Millisecond); got != time.Duration(step.waitMillis)*time.Millisecond {
 			t.Errorf("step %d: %v, wait %v, want %d ms", i, err, got, step.waitMillis)
 		}
 	}
 	now := start.Add(time.Minute)
 	f.limit(&kvpb.Limits{Rate: 2, WriteRate: 1000})
-	if f.Admit(app, get, 0, now) == nil {
+	if _, err := f.Admit(app, get, 0, now, time.Minute); err == nil {
 		t.Error("another change of users has filled the bucket")
 	}
 	f.limit(nil)
-	must.OK(t, f.Admit(app, get, 0, now))
+	must.Equal(t, must.In(t).Get(f.Admit(app, get, 0, now, time.Minute)), 0)
+}
+
+func TestRequestsOverTheRateWaitForTheirTurn(t *testing.T) {
+	f, now, get := newFixture(&kvpb.Limits{Rate: 10}), time.Now(), &kvpb.RangeRequest{}
+	turn := func(ask proto.Message, timeout time.Duration) string {
+		wait, err := f.Admit(app, ask, 0, now, timeout)
+		return fmt.Sprint("wait ", wait.Round(time.Millisecond), ", retry after ", retryAfter(err).Round(time.Millisecond))
+	}
+	for range 10 {
+		must.Equal(t, turn(get, time.Minute), "wait 0s, retry after 0s")
+	}
+	must.Equal(t, turn(get, 150*time.Millisecond), "wait 0s, retry after 100ms")
+	must.Equal(t, turn(get, time.Minute), "wait 100ms, retry after 0s")
+	must.Equal(t, turn(get, time.Minute), "wait 200ms, retry after 0s")
+	must.Equal(t, turn(get, time.Minute), "wait 0s, retry after 300ms")
+	must.Equal(t, turn(get, time.Minute), "wait 0s, retry after 300ms")
+	must.Equal(t, turn(&kvpb.LeaseKeepAliveRequest{}, time.Minute), "wait 0s, retry after 0s")
 }
 
 func TestCountingAllocatesNothing(t *testing.T) {
 	f, put, now := newFixture(nil), &kvpb.PutRequest{}, time.Now()
 	if n := testing.AllocsPerRun(100, func() {
-		_ = f.Admit(app, put, 10, now)
+		_, _ = f.Admit(app, put, 10, now, time.Minute)
 		f.Count(Answered{Principal: app, Ask: put}, func() string { return fmt.Sprint("unused", now) })
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
@@ -237,6 +254,21 @@ func TestMerge(t *testing.T) {
 	}
 	if want := []string{"n:2 app true", "n:1 admin false", "n:3 (gateway) false"}; !slices.Equal(order, want) || resp.Users[0].Name != "app" {
 		t.Errorf("connections %q, want %q; users %v", order, want, resp.Users)
+	}
+}
+
+// A stock client's requests do not name their connection. Its refusals are counted for it if no other can have had them.
+func TestRefusalsWithoutASender(t *testing.T) {
+	for _, otherRequests := range []int64{0, 1 << 30} {
+		f := newFixture(nil)
+		f.connections = []natsbus.Traffic{{ID: 1, Principal: app}, {ID: 2, Principal: app}, {ID: 3, Principal: admin}}
+		sample := f.measure(func() {
+			f.connections[0].Messages, f.connections[1].Messages, f.connections[2].Messages = 1<<31, otherRequests, 1<<20
+			f.Count(Answered{Principal: app, Err: api.Errorf(api.KindOverloaded, "no")}, func() string { return "" })
+		})
+		for _, c := range f.Merge(&kvpb.ClientsRequest{}, []Sample{sample}).Connections {
+			must.Equal(t, c.Usage.Refusals > 0, c.Id == "n:1" && otherRequests == 0)
+		}
 	}
 }
 

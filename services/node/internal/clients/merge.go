@@ -107,12 +107,14 @@ func (t userTable) setLeasesAndLimits(p *mvcc.Published) {
 // their own.
 //
 // Several connections of a process can match one sender name. Only the oldest of them gets that sender's usage, so that the usage
-// is counted once.
+// is counted once. The refusals of requests without a sender name are counted for a connection if no other one of its user can have
+// sent those requests.
 func joinSenders(all []connection, senders bySender, user string, limit int) []*kvpb.ConnectionUsage {
 	slices.SortFunc(all, func(a, b connection) int {
 		return cmp.Or(cmp.Compare(b.AgeMillis, a.AgeMillis), cmp.Compare(a.Id, b.Id))
 	})
 	var clients, gateways []*kvpb.ConnectionUsage
+	unnamed := map[string][]*kvpb.Usage{} // by user: the connections with requests that no node has counted under their name
 	for _, c := range all {
 		if user != "" && c.User != user {
 			continue
@@ -121,6 +123,9 @@ func joinSenders(all []connection, senders bySender, user string, limit int) []*
 		for _, name := range c.Senders {
 			usage.Add(sent, senders[sender{c.User, name}])
 			delete(senders, sender{c.User, name})
+		}
+		if sent.Requests == 0 && c.GetUsage().GetRequests() > 0 {
+			unnamed[c.User] = append(unnamed[c.User], sent)
 		}
 		// The sender's watches are KeyValue consumers, and the connection's watches are subscriptions. They do not overlap, so
 		// they are added.
@@ -133,6 +138,11 @@ func joinSenders(all []connection, senders bySender, user string, limit int) []*
 			gateways = append(gateways, row)
 		} else {
 			clients = append(clients, row)
+		}
+	}
+	for name, of := range unnamed {
+		if refusals := senders[sender{name, ""}].GetRefusals(); len(of) == 1 {
+			of[0].Refusals = max(of[0].Refusals, min(refusals, of[0].Requests))
 		}
 	}
 	clients = usage.Costliest(clients, limit)

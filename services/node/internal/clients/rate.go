@@ -15,8 +15,9 @@ import (
 // limiter has a token bucket for each rate limit of a user. A bucket holds one second of its rate.
 //
 // For example, a user may make 100 requests and write 1,000 bytes per second. After a quiet second, a put of 3,000 bytes passes,
-// and leaves the bucket writes 2,000 bytes in debt. The next put is told to wait two seconds, and is charged nothing. Meanwhile,
-// reads still pass, because they take a token only from the bucket requests.
+// and leaves the bucket writes 2,000 bytes in debt. The next put would have to wait two seconds, so it is refused, and is charged
+// nothing. Meanwhile, reads still pass, because they take a token only from the bucket requests. A request that waits is charged at
+// once, so each later request waits longer, which keeps their order.
 type limiter struct {
 	mu               sync.Mutex
 	requests, writes usage.Bucket
@@ -33,9 +34,9 @@ func newLimiter(l *kvpb.Limits) *limiter {
 	return &limiter{requests: usage.NewBucket(l.Rate), writes: usage.NewBucket(l.WriteRate), releases: usage.NewBucket(l.Rate)}
 }
 
-// take charges a request and returns 0. If a bucket is empty, it charges nothing, and returns how long
-// the client has to wait and for which limit.
-func (l *limiter) take(now time.Time, writeBytes int, release bool) (time.Duration, limit) {
+// take returns how long a request has to wait for its turn, and for which limit. It charges the request unless that is longer than
+// patience.
+func (l *limiter) take(now time.Time, patience time.Duration, writeBytes int, release bool) (time.Duration, limit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if release {
@@ -45,37 +46,41 @@ func (l *limiter) take(now time.Time, writeBytes int, release bool) (time.Durati
 			return 0, 0
 		}
 	}
-	wait := l.requests.Wait(now)
-	writes := l.writes.Wait(now)
-	if writeBytes > 0 && writes > wait {
-		return writes, limitWriteRate
+	wait, by := l.requests.Wait(now), limitRate
+	if writes := l.writes.Wait(now); writeBytes > 0 && writes > wait {
+		wait, by = writes, limitWriteRate
 	}
-	if wait == 0 {
+	if wait <= patience {
 		l.requests.Take(1)
 		l.writes.Take(writeBytes)
 	}
-	return wait, limitRate
+	return wait, by
 }
 
-// Admit charges a request to the rate limits of its principal, or refuses it. writeBytes is what
-// the request adds to the log.
-func (l *Ledger) Admit(principal string, ask proto.Message, writeBytes int, now time.Time) error {
+// Admit charges a request to the rate limits of its principal, and returns how long the request must wait for its turn. It refuses
+// the request if that is longer than usage.TurnWaitMax, or than half of timeout. writeBytes is what the request adds to the log.
+func (l *Ledger) Admit(principal string, ask proto.Message, writeBytes int, now time.Time, timeout time.Duration) (time.Duration, error) {
 	if principal == auth.Anonymous {
-		return nil
+		return 0, nil
 	}
 	a := l.current().entryOf(principal)
 	if a.limiter == nil || exempt(ask, a) {
-		return nil
+		return 0, nil
 	}
-	wait, by := a.limiter.take(now, writeBytes, mayRelease(ask))
-	if wait == 0 {
-		return nil
+	patience := max(0, min(usage.TurnWaitMax, timeout/2))
+	wait, by := a.limiter.take(now, patience, writeBytes, mayRelease(ask))
+	switch {
+	case wait == 0:
+		return 0, nil
+	case wait <= patience:
+		a.throttle(limitDelayed, 1)
+		return wait, nil
 	}
 	a.throttle(by, 1)
 	if by == limitWriteRate {
-		return usage.Exceeded(a.name, a.limits().WriteRate, "bytes of writes per second", wait)
+		return 0, usage.Exceeded(a.name, a.limits().WriteRate, "bytes of writes per second", wait)
 	}
-	return usage.Exceeded(a.name, a.limits().Rate, "requests per second on each node", wait)
+	return 0, usage.Exceeded(a.name, a.limits().Rate, "requests per second on each node", wait)
 }
 
 // exempt reports whether a request bypasses the rate limits. Even a throttled user must be able to keep its leases, release its

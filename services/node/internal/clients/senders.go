@@ -22,6 +22,7 @@ const (
 
 // sender identifies a connection by the name that its requests carry, because a request may be answered on a node other than the
 // one that has the connection. The user is part of the identity, so a client can only pose as another connection of its own user.
+// Connection is empty for the requests that name none, as those of a user's stock NATS client.
 type sender struct{ User, Connection string }
 
 func newSender(user, connection string) sender { return sender{user, usage.Clip(connection)} }
@@ -49,7 +50,7 @@ func (w *window) count(s sender, refused bool) {
 	defer w.mu.Unlock()
 	u := w.counts[s]
 	if u == nil {
-		if s.Connection == "" || w.counts == nil || len(w.counts) >= sendersMax {
+		if w.counts == nil || len(w.counts) >= sendersMax {
 			return
 		}
 		u = w.counts.entryOf(newSender(s.User, s.Connection))

@@ -167,8 +167,9 @@ func checkStamp(r *request) error {
 	return nil
 }
 
-// limitRate charges the request to the rate limits of its user. An etcd gateway repeats reads to check that its clients' watches
-// are still permitted; those reads are exempt.
+// limitRate charges the request to the rate limits of its user, and makes it wait for its turn. It keeps its memory meanwhile, so
+// the sender's share bounds the requests that wait. An etcd gateway repeats reads to check that its clients' watches are still
+// permitted; those reads are exempt.
 func limitRate(r *request) error {
 	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
 		return nil
@@ -178,8 +179,24 @@ func limitRate(r *request) error {
 	if q.Claim != nil {
 		written = len(r.Msg.Data)
 	}
-	return r.server.Usage.Admit(q.Principal, q.Ask, written, r.Began)
+	wait, err := r.server.Usage.Admit(q.Principal, q.Ask, written, r.Began, r.timeout-r.waited)
+	if wait == 0 {
+		return err
+	}
+	r.keepPlace()
+	term := r.server.Raft.Role().Term
+	time.AfterFunc(wait, func() {
+		if r.keepsOrder() && term != r.server.Raft.Role().Term { // a later write of the same client may have reached the new leader
+			r.Fail(errRateTerm)
+			return
+		}
+		r.stage++
+		r.advance()
+	})
+	return errHandedOver
 }
+
+var errRateTerm = api.Errorf(api.KindNoLeader, "the leader changed while the write waited for its user's rate limit: try again")
 
 // authorize refuses a request that users and roles alone show to be forbidden. This is the first of two checks:
 // see authorize.go.

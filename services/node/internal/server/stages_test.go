@@ -49,7 +49,8 @@ func (s *testServer) useShare(sender fair.Sender) (release func()) {
 // useRate creates the user with a limit of one request per second, and uses that up.
 func (s *testServer) useRate(keys ...string) {
 	s.setUser(&kvpb.Limits{Rate: 1}, keys...)
-	for s.Usage.Admit(alice, &kvpb.PutRequest{}, 0, time.Now().Add(time.Hour)) == nil {
+	for err := error(nil); err == nil; {
+		_, err = s.Usage.Admit(alice, &kvpb.PutRequest{}, 0, time.Now().Add(time.Hour), 0)
 	}
 }
 

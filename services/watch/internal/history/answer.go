@@ -3,7 +3,6 @@ package history
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -25,9 +24,6 @@ func (q *Server) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.Hea
 	req.sender = sender
 	s, err := q.source.Snapshot(q.ctx)
 	if err != nil {
-		return nil, nil, err
-	}
-	if err := q.rates.admit(q.ctx, q.permits, req.principal, time.Now()); err != nil {
 		return nil, nil, err
 	}
 	body, err := q.encode(op, s, req, q.ReplyLimit(req.principal, m.Header))

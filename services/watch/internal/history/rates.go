@@ -28,12 +28,12 @@ type rate struct {
 	bucket usage.Bucket
 }
 
-// admit charges a request to its principal, or refuses it. A gateway's requests are charged by the
-// node that checks their token.
-func (l *rates) admit(ctx context.Context, p *permits, principal string, now time.Time) error {
+// admit charges a request to its principal and returns how long it must wait for its turn, or refuses it. A gateway's requests are
+// charged by the node that checks their token.
+func (l *rates) admit(ctx context.Context, p *permits, principal string, now time.Time) (time.Duration, error) {
 	revision := p.users.Load()
 	if revision <= 0 || natsbus.Anonymous(principal) || principal == auth.Gateway {
-		return nil
+		return 0, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,11 +50,12 @@ func (l *rates) admit(ctx context.Context, p *permits, principal string, now tim
 		r.asked = now
 		go l.fetch(ctx, p, principal, r)
 	}
-	if wait := r.bucket.Wait(now); wait > 0 {
-		return usage.Exceeded(r.status.User, r.status.Limits.Rate, "history and sync requests per second", wait)
+	wait := r.bucket.Wait(now)
+	if wait > usage.TurnWaitMax {
+		return 0, usage.Exceeded(r.status.User, r.status.Limits.Rate, "history and sync requests per second", wait)
 	}
 	r.bucket.Take(1)
-	return nil
+	return wait, nil
 }
 
 func (l *rates) fetch(ctx context.Context, p *permits, principal string, r *rate) {

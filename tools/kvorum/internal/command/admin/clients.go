@@ -75,12 +75,17 @@ func listClients(ctx context.Context, s *command.Session, ask *kvpb.ClientsReque
 func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 	var users, connections []string
 	total := int64(0)
+	unexplained := map[string]int64{} // by user: the refusals that no listed connection shows
+	for _, c := range resp.Connections {
+		unexplained[c.User] -= c.Usage.GetRefusals()
+	}
 	for _, u := range resp.Users {
-		users = append(users, fmt.Sprintf("%s\t%d\t%s", userText(u.Name), u.Connections, usageCells(u.Usage)))
+		users = append(users, fmt.Sprintf("%s\t%d\t%s", userText(u.Name), u.Connections, usageCells(u.Usage, false)))
+		unexplained[u.Name] += u.Usage.GetRefusals()
 		total += u.Connections
 	}
 	for _, c := range resp.Connections {
-		connections = append(connections, command.KeyText(c.Id)+"\t"+usageCells(c.Usage))
+		connections = append(connections, command.KeyText(c.Id)+"\t"+usageCells(c.Usage, unexplained[c.User] > 0))
 	}
 	lines := append(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), "")
 	for i, line := range term.Align(term.Cells("CONNECTION\t"+usageHeading, connections), 0) { // width 0, so that a connection's id is never truncated
@@ -109,8 +114,13 @@ func connectionText(c *kvpb.ConnectionUsage) string {
 	return line
 }
 
-func usageCells(u *kvpb.Usage) string {
-	return fmt.Sprintf("%d\t%d\t%s\t%s\t%d\t%d", u.GetRequests(), u.GetRefusals(), shortSize(u.GetReceivedBytes()), shortSize(u.GetSentBytes()), u.GetWatches(), u.GetLeases())
+// usageCells formats a row's figures. If the row may lack refusals, it has a dash instead of 0.
+func usageCells(u *kvpb.Usage, mayLackRefusals bool) string {
+	refusals := strconv.FormatInt(u.GetRefusals(), 10)
+	if mayLackRefusals && u.GetRefusals() == 0 && u.GetRequests() > 0 {
+		refusals = "-"
+	}
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%d\t%d", u.GetRequests(), refusals, shortSize(u.GetReceivedBytes()), shortSize(u.GetSentBytes()), u.GetWatches(), u.GetLeases())
 }
 
 // shortSize formats bytes in at most five characters, such as 1.5M.
