@@ -99,6 +99,7 @@ var kinds = append([]kind{
 	{name: "noisy-polls", needs: needsFiles, alone: true, strike: misbehave((*noisy).abandonPolls)},
 	{name: "noisy-leak", needs: needsFiles, alone: true, strike: misbehave((*noisy).leak)},
 	{name: "noisy-quota", needs: needsFiles, alone: true, strike: misbehave((*noisy).exceedQuota)},
+	{name: "large-results", needs: needsFiles, alone: true, strike: (*fault).largeResults},
 	{name: "late-write", needs: needsFiles, alone: true, strike: (*fault).lateWrite},
 	{name: "twin", needs: needsFiles, alone: true, strike: (*fault).twin},
 	{name: "old-password", needs: needsNetwork | needsPower | needsUsers, alone: true, strike: (*fault).oldPassword},
