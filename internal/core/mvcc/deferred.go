@@ -133,7 +133,7 @@ func (b *batch) commitInParts() error {
 	// The command has already made the changes that were not deferred, and their rows. Those changes only lack their
 	// sub-revisions.
 	immediate, large := b.Changes, b.deferred
-	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, immediate)
+	b.logLive(immediate)
 	b.Changes, b.deferred = nil, deferred{}
 	b.Muts = slices.Grow(b.Muts, min(total+total/16, limit.spillBytes/shortDeleteBytes))
 	b.m.digest.Revision(b.meta.Revision+1, uint64(b.Src.TS), total)
@@ -286,7 +286,7 @@ func (p *parts) deleteKey(i *stored.Item) error {
 	b.WriteRecord(change, rec.Chunks())
 	p.noteContender(key, rec.Lease)
 	if p.logsKeys {
-		b.liveChanges = pending.AppendLiveChanges(b.liveChanges, []*pending.Version{change})
+		b.logLive([]*pending.Version{change})
 	}
 	return p.add(change, p.listsEvents)
 }
@@ -348,7 +348,7 @@ func (p *parts) add(change *pending.Version, withEvent bool) error {
 		if err := b.m.features.endCommand(b); err != nil {
 			return err
 		}
-		return b.record(p.total)
+		return p.record()
 	}
 	if len(b.Changes) < partSize {
 		return nil
@@ -356,10 +356,16 @@ func (p *parts) add(change *pending.Version, withEvent bool) error {
 	if err := b.m.features.endPart(b); err != nil {
 		return err
 	}
-	if err := b.record(p.total); err != nil {
+	if err := p.record(); err != nil {
 		return err
 	}
 	return p.spill()
+}
+
+// record accounts for the current part, and adds it to the change records.
+func (p *parts) record() error {
+	p.b.KeepChanges(p.b.meta.Revision+1, p.total, p.b.m.limits.changeBytes)
+	return p.b.record()
 }
 
 // spill writes the batch's rows to the store early, if they have reached limits.spillBytes. Afterwards the rows of leases and

@@ -114,6 +114,9 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		change.Forgotten = tombstone
 		change.Was = b.Records.One() // spares the features a lookup of the deleted record
 		*change.Was = rec.WithoutValue()
+		if b.deferred.single && capability.LargeDeletes.In(b.roster) { // nothing can refuse such a delete any more
+			return true, b.boundRows()
+		}
 		return true, nil
 	})
 }

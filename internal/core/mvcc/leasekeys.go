@@ -53,7 +53,7 @@ func (p *parts) deleteLease(l *leaseKeys) error {
 		p.noteContender(v.Key, l.id)
 		return p.add(v, p.listsEvents)
 	})
-	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, b.Src.Overlay.Current())
+	b.logLive(b.Src.Overlay.Current())
 	b.Src.Overlay.Keep()
 	return err
 }

@@ -257,7 +257,11 @@ func (m *Machine) write(b *batch) error {
 	m.dedup.EndBatch()
 	b.Src.Overlay.Newest(m.hot.Set)
 	m.hot.AddTombstones(b.tombstones)
-	m.live.Advance(store.EndOf(b.meta.Index), b.liveChanges, b.liveClears...)
+	if b.liveOverflow() {
+		m.live.Reset(store.EndOf(b.meta.Index))
+	} else {
+		m.live.Advance(store.EndOf(b.meta.Index), b.liveChanges, b.liveClears...)
+	}
 	m.unlisted = b.unlisted
 	m.features.endBatch()
 	if m.renewals += uint64(len(b.renewed)); b.meta.Revision != m.meta.Revision {

@@ -31,6 +31,7 @@ func TestSmallCommandsWithLargeEffectsAreBounded(t *testing.T) {
 		"previous value":   {large, `put {key: "#" prev_kv: true}`},
 		"previous values":  {large, `delete_range {key: "#" range_end: "#!" prev_kv: true}`},
 		"kept value":       {large, `put {key: "#" ignore_value: true}`},
+		"long keys":        {eachKey(`put {key: "#/@"}`), `delete_range {key: "#/" range_end: "#0"}`},
 		"end of the lease": {append([]string{`lease_grant {id: 1# ttl_millis: 5000}`}, eachKey(`put {key: "#/@" lease: 1#}`)...), `lease_revoke {id: 1#}`},
 	} {
 		for _, perEntry := range []int{1, count} {

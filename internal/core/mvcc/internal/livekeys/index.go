@@ -92,6 +92,17 @@ func (x *Index) Advance(ts store.TS, changes []Change, clears ...Clear) {
 	x.log = append(x.log, x.trim(changes)...)
 }
 
+// Reset moves the index to the timestamp ts without the changes since the previous call of Advance, and so empties it.
+func (x *Index) Reset(ts store.TS) {
+	if x == nil {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.spans.evict(0)
+	x.ts, x.floor, x.log, x.logBytes = ts, ts, nil, 0
+}
+
 // trim drops the oldest changes until the log is within its limit.
 func (x *Index) trim(changes []Change) []Change {
 	for ; len(changes) > 0 && x.logBytes > x.limits.LogBytes; changes = changes[1:] {
