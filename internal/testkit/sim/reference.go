@@ -26,10 +26,13 @@ func newReference() *reference {
 	return &reference{state: st, machine: m}
 }
 
-// reached takes that a node has applied tasks.
-func (j *judge) reached(n *node, tasks []*replica.ApplyTask) {
+// reached takes that a node has applied a batch of the entries of tasks, which follows the entry with the index after.
+func (j *judge) reached(n *node, tasks []*replica.ApplyTask, after uint64) {
 	for _, t := range tasks {
 		for _, c := range t.Entries {
+			if index := c.Entry.GetIndex(); index <= after || index > n.machine.Published().Index {
+				continue
+			}
 			j.w.fold(n.id, c.Entry.GetIndex(), uint64(j.w.now))
 			if c.Entry.GetIndex() <= j.index {
 				continue

@@ -90,7 +90,7 @@ func (n *node) applyNext() {
 		n.todo = n.todo[len(tasks):]
 		n.busy = true
 		n.later(n.disk.delay(stateWrite), func() {
-			_, err := member.Apply(n.machine, tasks, applier{n})
+			_, err := member.Apply(n.machine, tasks, &applier{n, tasks, n.machine.Published().Index})
 			n.must(err)
 			n.busy = false
 			n.applyNext()
@@ -99,16 +99,21 @@ func (n *node) applyNext() {
 }
 
 // applier is a node as the audience of its state machine.
-type applier struct{ *node }
+type applier struct {
+	*node
+	tasks  []*replica.ApplyTask
+	judged uint64 // the index up to which the judge has heard of them
+}
 
-func (a applier) Applied(done member.Applied) {
-	a.w.judge.reached(a.node, done.Tasks)
+func (a *applier) Applied(done member.Applied) {
+	a.w.judge.reached(a.node, a.tasks, a.judged)
+	a.judged = a.machine.Published().Index
 	a.in.Applied = append(a.in.Applied, done)
 }
 
-func (a applier) Answer(tag any, res mvcc.Result) { tag.(*request).applied(res) }
+func (a *applier) Answer(tag any, res mvcc.Result) { tag.(*request).applied(res) }
 
-func (a applier) Published(p *mvcc.Published, events []*kvpb.Event) { a.published(p, events) }
+func (a *applier) Published(p *mvcc.Published, events []*kvpb.Event) { a.published(p, events) }
 
 // published tells those who wait for the state. Events are nil where the whole
 // state was exchanged.
