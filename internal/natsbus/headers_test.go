@@ -33,7 +33,7 @@ func TestCheckHeaders(t *testing.T) {
 	} {
 		block := "NATS/1.0\r\n" + lines + "\r\n"
 		must.In(t).Get(fmt.Fprintf(raw, "HPUB kv.get.x _INBOX.r %d %d\r\n%sv\r\n", len(block), len(block)+1, block))
-		if got := CheckHeaders(first(t, arrived)); got != want { //nolint:errorlint // the two errors have the same kind
+		if got := CheckHeaders(first(t, arrived)); got != want {
 			t.Errorf("%q: got %v, want %v", lines, got, want)
 		}
 	}
