@@ -9,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/hosted"
@@ -108,7 +107,7 @@ func (c *Cluster) awaitNode(i int) {
 		if err != nil {
 			return err
 		}
-		if !status.GetReady() || status.GetClusterVersion() < roster.Version {
+		if !status.GetReady() {
 			return fmt.Errorf("not ready: %v", status)
 		}
 		return nil

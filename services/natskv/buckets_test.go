@@ -2,14 +2,12 @@ package natskv
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -67,8 +65,6 @@ type steppingNode struct {
 	steps chan func()
 }
 
-func (steppingNode) ClusterVersion() uint32 { return 8 }
-
 func (n steppingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	var deletion kvpb.BucketDeleteRequest
 	var purge kvpb.BucketPurgeRequest
@@ -111,31 +107,4 @@ func TestDeletionsAndPurgesAreAnsweredAfterTheirLastStep(t *testing.T) {
 			t.Errorf("%s: the reply is %s, want %s", operation, reply, want)
 		}
 	}
-}
-
-// risingNode is in a new cluster, whose version rises whenever the service looks at it.
-type risingNode struct {
-	*fakeNode
-	version   *atomic.Uint32
-	createdAt chan uint32 // the version at which a bucket is created
-}
-
-func (risingNode) ElectionTimeout() time.Duration { return patience }
-func (n risingNode) ClusterVersion() uint32       { return n.version.Add(1) }
-
-func (n risingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
-	if m.Subject != api.SubjectBucketSet {
-		return n.fakeNode.Submit(principal, m, done)
-	}
-	n.createdAt <- n.version.Load()
-	return true
-}
-
-func TestFirstBucketWaitsForTheNewestClusterVersion(t *testing.T) {
-	t.Parallel()
-	node := risingNode{&fakeNode{revision: 1, feeds: make(chan func(*nats.Msg), 1000)}, new(atomic.Uint32), make(chan uint32, 1)}
-	nc := serveNode(t, node, NewMetrics())
-	const config = `{"name":"KV_b","subjects":["$KV.b.>"],"max_msgs_per_subject":1,"discard":"new","allow_rollup_hdrs":true,"deny_delete":true}`
-	must.OK(t, nc.PublishRequest("$JS.API.STREAM.CREATE.KV_b", nats.NewInbox(), []byte(config)))
-	must.Equal(t, <-node.createdAt, roster.Version)
 }

@@ -66,30 +66,3 @@ func TestConsumerInfoWithoutALeaderDoesNotAskTheStore(t *testing.T) {
 		t.Errorf("got %s after %d reads, want the last known count without a read", got, node.waiting.Load())
 	}
 }
-
-// newNode belongs to a cluster that has just been created: its version has no buckets at first.
-type newNode struct {
-	fakeNode
-	checked atomic.Bool
-}
-
-func (n *newNode) Supported() error {
-	if n.checked.Swap(true) {
-		return nil
-	}
-	return api.Errorf(api.KindUnavailable, "upgrade all nodes")
-}
-
-func (n *newNode) Submit(_ string, _ *nats.Msg, done func(*nats.Msg)) bool {
-	done(&nats.Msg{})
-	return true
-}
-
-// async-nats sends this request before it creates a bucket, and fails if it is refused.
-func TestBucketRequestWaitsForTheVersionOfANewCluster(t *testing.T) {
-	nc := serveNode(t, &newNode{}, NewMetrics())
-	got := string(ask(t, nc, "$JS.API.INFO", "").Data)
-	if !strings.Contains(got, `"streams":0`) {
-		t.Errorf("got %s, want the account's info", got)
-	}
-}

@@ -23,8 +23,6 @@ type purgeStep struct {
 	done func(*nats.Msg)
 }
 
-func (purgingNode) ClusterVersion() uint32 { return 8 }
-
 func (n purgingNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	switch m.Subject {
 	case api.SubjectBucketList:

@@ -29,7 +29,6 @@ const patience = time.Minute
 // tests against those are in tests/natskv.
 type fakeNode struct {
 	mu          sync.Mutex
-	unsupported error
 	revision    int64
 	compacted   int64
 	pageEntries int64 // the limit of a request that has none
@@ -41,7 +40,6 @@ func (*fakeNode) Lost(int64) bool                    { return false }
 func (*fakeNode) Purged() int64                      { return 0 }
 func (*fakeNode) RefusesPlainWrite(_, _ string) bool { return false }
 func (*fakeNode) Stamp() stamp.Stamp                 { return stamp.Stamp{} }
-func (*fakeNode) ClusterVersion() uint32             { return 0 }
 func (*fakeNode) ElectionTimeout() time.Duration     { return 0 }
 
 func (*fakeNode) AdmitWatch(_, _ string, _ func(error)) (func(), error)            { return func() {}, nil }
@@ -98,7 +96,6 @@ func (n *fakeNode) Revision() int64 {
 	return n.revision
 }
 
-func (n *fakeNode) Supported() error                     { return n.unsupported }
 func (n *fakeNode) MayRead(string, []byte, []byte) error { return nil }
 func (n *fakeNode) BucketID(string) (uint64, int64)      { return 1, n.Revision() }
 func (n *fakeNode) AllowsTTL(string) bool                { return false }
@@ -142,16 +139,6 @@ func expectPulls(t *testing.T, nc *nats.Conn, name, entries string) {
 		m := ask(t, nc, "$JS.API.CONSUMER.MSG.NEXT.KV_b."+name, "1")
 		if got := strings.TrimPrefix(m.Subject, "$KV.b.") + ":" + m.Reply[strings.LastIndexByte(m.Reply, '.')+1:]; got != want {
 			t.Fatalf("pulled %s %v, want %s", got, m.Header, want)
-		}
-	}
-}
-
-func TestBelowClusterVersion(t *testing.T) {
-	t.Parallel()
-	nc := serve(t, &fakeNode{unsupported: api.Errorf(api.KindUnavailable, "upgrade all nodes")})
-	for _, subject := range []string{"$JS.API.INFO", "$JS.API.STREAM.LIST", "$KV.b.a", "$JS.API.DIRECT.GET.KV_b.$KV.b.a", "$JS.API.CONSUMER.CREATE.KV_b"} {
-		if m := ask(t, nc, subject, ""); !strings.Contains(fmt.Sprint(m.Header, string(m.Data)), "upgrade all nodes") {
-			t.Errorf("%s: %v %s", subject, m.Header, m.Data)
 		}
 	}
 }

@@ -131,8 +131,8 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	})
 	n.server, err = server.New(n.ctx, server.Options{
 		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard, Floor: &stamper.Floor{Raft: n.raft, AuthEpoch: n.users.Epoch},
-		PublicSecret: cfg.publicSecret(),
-		Limits:       mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
+		PublicSecret: cfg.publicSecret(), CheckVersion: n.members.CheckVersion,
+		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
 		Raft: n.raft, Data: data, Clients: n.clients, Peers: n.peers, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,

@@ -95,22 +95,6 @@ func TestRevisionMetadata(t *testing.T) {
 	kept("after a restore")
 }
 
-// checkNoteRefused checks that a cluster with a node of an older version refuses notes.
-func checkNoteRefused(t *testing.T, c *harness.Cluster, cl *client.Client) {
-	t.Helper()
-	c.Until("the refusal of a note", func(ctx context.Context) bool {
-		reply, err := cl.Conn().RequestMsgWithContext(ctx, &nats.Msg{Subject: "kv.put.kept.noted", Header: nats.Header{api.HeaderNote: {"why"}}})
-		if err != nil {
-			return false
-		}
-		e := api.ParseError(reply.Header, reply.Data)
-		if e == nil {
-			t.Fatal("a note was accepted before all nodes were upgraded")
-		}
-		return e.Kind == api.KindBadRequest || strings.Contains(e.Message, "upgrade all nodes") // from an old or a new leader
-	})
-}
-
 // checkTimesBegan checks that revisions have times from the upgrade on, and none up to
 // untimed, which was written before the last node was upgraded.
 func checkTimesBegan(t *testing.T, ctx context.Context, c *harness.Cluster, cl *client.Client, untimed int64) {

@@ -60,8 +60,7 @@ func TestUpgradeOfAClusterWithUsersContinues(t *testing.T) {
 	c.AwaitPut("a write after the upgrade", root, "/a", nil)
 }
 
-// A founder of 0.9.0 keeps a new cluster below the newest cluster version, as any new cluster is for a moment.
-// Which version it has depends on the release of its first leader.
+// A founder that has not started keeps a new cluster below the newest cluster version, as any new cluster is for a moment.
 func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{OwnUsers: true})
@@ -69,16 +68,13 @@ func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	harness.Wipe(c.Nodes...)
 	node := c.Nodes[0]
 	node.With(onAllInterfaces(node))
-	c.Nodes[1].From(harness.OldRelease(t, 9))
-	harness.StartAll(c.Nodes)
+	harness.StartAll(c.Nodes[:2])
 	cl := c.ClientOf(0)
-	c.AwaitPut("a write before the restart", cl, "/a", nil)
-	if v := c.AwaitStatus("a status", cl, 0, func(*kvpb.StatusResponse) bool { return true }).ClusterVersion; v == roster.Version {
-		t.Fatalf("the cluster version is already %d", v)
-	}
+	hasLeader := func(s *kvpb.StatusResponse) bool { return s.GetLeader() != "" }
+	must.Equal(t, c.AwaitStatus("a leader before the restart", cl, 0, hasLeader).ClusterVersion, 0)
 
 	node.Restart()
-	c.AwaitPut("a write after the restart", cl, "/a", nil)
+	c.AwaitStatus("a leader after the restart", cl, 0, hasLeader)
 
 	node.Terminate()
 	must.OK(t, os.Remove(filepath.Join(node.Flag("--data-dir"), "PROTECTED_MODE")))

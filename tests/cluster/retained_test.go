@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -11,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -65,25 +62,6 @@ func valuesOf(t *testing.T, cl *client.Client, key string) (values []string) {
 		values = append(values, string(e.KV.Value))
 	}
 	return values
-}
-
-// checkRetentionRefused checks that a cluster with an older node refuses rules and purges, at
-// which that node would stop.
-func checkRetentionRefused(t *testing.T, c *harness.Cluster, cl *client.Client) {
-	t.Helper()
-	for subject, body := range map[string]string{api.SubjectRetentionSet: `{"prefix":"/kept/","versions":2}`, api.SubjectRetentionPurge: `{"key":"/kept/a"}`} {
-		c.Until("the refusal of "+subject, func(ctx context.Context) bool {
-			reply, err := cl.Conn().RequestWithContext(ctx, subject, []byte(body))
-			if err != nil {
-				return errors.Is(err, nats.ErrNoResponders) // an older leader does not subscribe to it
-			}
-			e := api.ParseError(reply.Header, reply.Data)
-			if e == nil {
-				t.Fatalf("%s was accepted before all nodes were upgraded", subject)
-			}
-			return e.Kind == api.KindUnknownOperation || strings.Contains(e.Message, "upgrade all nodes")
-		})
-	}
 }
 
 // Retained versions survive a compaction, a snapshot to a follower, and a backup and restore,

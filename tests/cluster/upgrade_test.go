@@ -18,14 +18,11 @@ import (
 	"github.com/kvorum/kvorum/tests/testseed"
 )
 
-// A cluster of a recent release is updated node by node, in any order, while it is written to and watched. One node goes
+// A cluster of the previous release is updated node by node, in any order, while it is written to and watched. One node goes
 // back once. Programs of both versions work with every mixture.
 func TestUpdatedNodeByNode(t *testing.T) {
 	t.Parallel()
-	harness.EachRollingRelease(t, testUpdatedNodeByNode)
-}
-
-func testUpdatedNodeByNode(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
 		order := testseed.New(t).Perm(len(c.Nodes))
 		for _, step := range []struct {
@@ -40,23 +37,19 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	})
 }
 
-// A cluster of each release is updated after all its nodes were killed. New features wait for the last node.
+// A cluster of each release is updated after all its nodes were killed.
 func TestUpdatedAfterAFullStop(t *testing.T) {
 	t.Parallel()
 	harness.EachRelease(t, func(t *testing.T, released string) {
 		testUpdate(t, released, func(c *harness.Cluster, cl *client.Client, l *load) (untimed int64) {
+			if harness.IsRelease(released, 1) || harness.IsRelease(released, 2) { // later ones have times
+				untimed = must.In(t).Get(cl.Put(bounded(t), "/kept/before", nil)).Revision
+			}
 			harness.KillAll(c.Nodes)
 			for _, p := range c.Nodes {
 				p.From(harness.Bin())
 			}
-			harness.StartAll(c.Nodes[:2])
-			l.await(c, 200)
-			if harness.IsRelease(released, 1) || harness.IsRelease(released, 2) { // later ones have times, notes and retention rules
-				checkNoteRefused(t, c, cl)
-				checkRetentionRefused(t, c, cl)
-				untimed = must.In(t).Get(cl.Put(bounded(t), "/kept/before", nil)).Revision
-			}
-			c.Nodes[2].Start()
+			harness.StartAll(c.Nodes)
 			c.AwaitStatus("the node to answer reads", cl, 2, (*kvpb.StatusResponse).GetReady)
 			checkCommands(t, c, l, harness.Bin())
 			return untimed

@@ -7,11 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/testkit/check"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/relay"
-	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -65,9 +63,6 @@ func lostEvents(s *scene) error {
 func watchDuringPurge(s *scene) error {
 	const lastKey = watched + "last"
 	d, p := s.connect()
-	waittest.Until(s.t, "the cluster version to have guarded purges", func() bool {
-		return must.In(s.t).Get(s.admin.Status(s.ctx)).GetClusterVersion() >= uint64(capability.GuardedRemovals)
-	})
 	must.OK(s.t, s.admin.Call(s.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "w"}, new(kvpb.BucketResponse)))
 	for batch := range 50 { // more keys than one step removes
 		txn := s.admin.Txn()

@@ -15,23 +15,13 @@ import (
 // releases are the commits whose data every later version opens. The nth one is release 0.n.0.
 var releases = []string{"df563af", "2669586", "152edad", "fcea0fb", "340123f8", "bf592eb8", "1d4e7cf6", "18b9e8cb", "4c8c1b0e", "4f85c980"}
 
-const (
-	// previousClusterVersion is the cluster version of the previous release.
-	previousClusterVersion = 10
-	// firstRolling is the first release whose servers can run beside today's.
-	firstRolling = 9
-)
+// previousClusterVersion is the cluster version of the previous release.
+const previousClusterVersion = 10
 
 // EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=previous, as in CI, it takes only the
 // previous one.
-func EachRelease(t *testing.T, test func(t *testing.T, programs string)) { eachFrom(t, 1, test) }
-
-// EachRollingRelease is EachRelease for the releases that can be upgraded one node at a time.
-func EachRollingRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	eachFrom(t, firstRolling, test)
-}
-
-func eachFrom(t *testing.T, first int, test func(t *testing.T, programs string)) {
+func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
+	first := 1
 	if os.Getenv("KVORUM_TEST_RELEASES") == "previous" {
 		first = len(releases)
 	}

@@ -32,9 +32,8 @@ const (
 var signals = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 
 // A node that is stopped or killed under load keeps its whole history, through a rolling upgrade and a rollback.
-func TestRollingUnderLoad(t *testing.T) { harness.EachRollingRelease(t, testRollingUnderLoad) }
-
-func testRollingUnderLoad(t *testing.T, released string) {
+func TestRollingUnderLoad(t *testing.T) {
+	released := harness.PreviousRelease(t)
 	for _, signal := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			l := &load{t: t, c: harness.StartFrom(t, released, harness.Options{})}

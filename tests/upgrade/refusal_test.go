@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-const advice = "rolling upgrades start from 0.9.0"
+const advice = "rolling upgrades start from 0.10.0"
 
 // awaitAdvice waits until the status, asked at a node, says what to do.
 func awaitAdvice(c *harness.Cluster, node int) {
@@ -55,5 +55,5 @@ func TestSkippedReleaseIsRefused(t *testing.T) {
 func upgradeMajority(c *harness.Cluster) {
 	c.Nodes[2].Terminate()
 	harness.RestartFrom(harness.Bin(), c.Nodes[:2]...)
-	c.AwaitStatus("the node to answer reads", c.ClientOf(0), 0, (*kvpb.StatusResponse).GetReady)
+	c.AwaitStatus("a leader", c.ClientOf(0), 0, func(s *kvpb.StatusResponse) bool { return s.GetLeader() != "" })
 }

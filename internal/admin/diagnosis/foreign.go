@@ -34,8 +34,8 @@ func oldServers(e *Evidence) []Finding {
 	return []Finding{{
 		Level:   Warning,
 		Summary: "a server is too old for this release",
-		Detail: "The nodes refuse the routes of " + servers + ": rolling upgrades start from 0.9.0. Upgrade such a fan-out. " +
-			"For such a member, go back to its release and upgrade to 0.9.0 first, or stop all nodes and upgrade them together. " +
+		Detail: "The nodes refuse the routes of " + servers + ": rolling upgrades start from 0.10.0. Upgrade such a fan-out. " +
+			"For such a member, go back to its release, or stop all nodes and upgrade them together. " +
 			"If it belongs to another cluster, remove this cluster's addresses from its settings.",
 		Runbook: "upgrade.md#skipping-releases",
 	}}

@@ -12,9 +12,6 @@ import (
 // KvorumApplyBehind and KvorumWatchersWait.
 const lagMax = 10_000
 
-// rollingFromVersion is the cluster version of the release from which rolling upgrades start.
-const rollingFromVersion = 8
-
 // mixedClusters reports nodes with different cluster UIDs on one client bus, as when a restored cluster is connected to its
 // predecessor. It ignores nodes that report no UID, since a node without data may not know the UID yet.
 func mixedClusters(e *Evidence) []Finding {
@@ -59,6 +56,11 @@ func availability(e *Evidence) []Finding {
 	case len(e.ready()) == 0:
 		f.Summary = fmt.Sprintf("no member is ready, and %d of %d answered", len(e.answering()), len(e.Members))
 		f.Detail = "Reads and writes need a leader, which needs a majority of the voters to run and reach each other."
+		if slices.ContainsFunc(e.answering(), func(st *kvpb.StatusResponse) bool {
+			return st.GetState() == api.StateWhole && st.GetStateReason() != ""
+		}) {
+			f.Detail, f.Runbook = "There is a leader, but the cluster version is too low to serve clients.", "upgrade.md#skipping-releases"
+		}
 	default:
 		f.Summary = "a linearizable read fails"
 		f.Detail = fmt.Sprintf("The read ended with: %v.", e.Read)
@@ -83,9 +85,6 @@ func silentMembers(e *Evidence) (all []Finding) {
 				list(peers), n.Member.GetRouteAddress())
 		} else {
 			f.Detail = "Check that it runs, and read its log."
-			if ready := e.ready(); len(ready) > 0 && ready[0].GetClusterVersion() < rollingFromVersion {
-				f.Detail += " If it was just upgraded, go back: rolling upgrades start from 0.9.0."
-			}
 			for _, t := range Troubles(e.Members) {
 				if t.Member == name {
 					f.Detail += fmt.Sprintf(" From %s to %s: %s.", list(t.Observers), n.Member.GetPeerAddress(), t.Cause)
@@ -110,6 +109,8 @@ func unreadyMembers(e *Evidence) (all []Finding) {
 			f.Summary = st.GetNode() + " is " + state
 			f.Detail = fmt.Sprintf("Its log has the progress. The cause: %s.", st.GetStateReason())
 			f.Runbook = "troubleshooting.md#lost-or-corrupt-data"
+		case st.GetStateReason() != "":
+			f.Detail, f.Runbook = fmt.Sprintf("It refuses clients: %s.", st.GetStateReason()), "upgrade.md#skipping-releases"
 		case !slices.Contains(st.GetAlarms(), string(api.KindNoLeader)):
 			f.Detail = "It is starting or catching up. Run `kvorum status` again to see its progress."
 		case len(e.ready()) == 0: // the check availability reports this case

@@ -117,14 +117,6 @@ func (w *Writer) DropBase() { w.overlap.base = nil }
 // catchingUp reports whether the previous chain has changes that the newest one has not saved yet.
 func (w *Writer) catchingUp() bool { return w.overlap.earlierEnd.endsAfter(w.saved) }
 
-// completesCatchUp reports whether saving the open segment makes the newest chain reach the end of the previous chain. Such a
-// segment is due at once, because releases up to 0.5.0 restore the newest chain even if it ends earlier.
-func (w *Writer) completesCatchUp() bool {
-	var appended header
-	appended.setEnd(w.last)
-	return w.catchingUp() && !w.overlap.earlierEnd.endsAfter(&appended)
-}
-
 // endsAfter reports whether the segment with header h ends with a later change than the other segment. h may be nil.
 func (h *header) endsAfter(other *header) bool {
 	return h != nil && (h.Revision > other.Revision || (h.Revision == other.Revision && h.NextEntry > other.NextEntry))

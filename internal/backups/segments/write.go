@@ -259,7 +259,7 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 
 // Sync writes a segment if one is due. Call it at least once a second.
 func (w *Writer) Sync() error {
-	if w.open == nil || (time.Since(w.sealedAt) < max(w.interval(), w.spareInterval()) && !w.completesCatchUp()) {
+	if w.open == nil || time.Since(w.sealedAt) < max(w.interval(), w.spareInterval()) {
 		return nil
 	}
 	err := w.Flush()

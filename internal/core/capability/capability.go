@@ -99,8 +99,6 @@ const (
 	AnonymousRepeats Capability = 10
 	// ProtectedMode says that no node admits anonymous clients from other machines unless it is told to. It changes no command.
 	ProtectedMode Capability = 10
-	// Relays says that every node serves the requests that another node relays. It changes no command.
-	Relays Capability = 10
 
 	// RefusalsNotRemembered does not remember a refusal for a missing login or permission under the message id.
 	RefusalsNotRemembered Capability = 11

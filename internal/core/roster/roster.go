@@ -24,6 +24,9 @@ import (
 // Version is the newest cluster version that users get. See Unreleased for the next one.
 const Version = 10
 
+// OldestServed is the lowest cluster version at which a node serves clients. The state machine applies the log of every version.
+const OldestServed = 10
+
 // VersionAuth is the cluster version that introduced users and roles.
 const VersionAuth = 1
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -16,15 +17,14 @@ func TestRequestLimit(t *testing.T) {
 	const usual, most = api.MaxRequestBytes, api.RequestBytesCeiling
 	for _, c := range []struct {
 		size, limit int
-		version     uint32
 		want        api.Kind
 		entryMax    int
 	}{
-		{usual, most, 4, "", store.MaxCommandBytes}, {usual + 1, most, 4, api.KindUnavailable, 0}, {usual + 1, usual, 5, api.KindTooLarge, 0},
-		{most, most, 5, "", store.EntryBytesCeiling - 4<<10}, {most + 1, most, 5, api.KindTooLarge, 0},
+		{usual, usual, "", store.MaxCommandBytes}, {usual + 1, usual, api.KindTooLarge, 0},
+		{most, most, "", store.EntryBytesCeiling - 4<<10}, {most + 1, most, api.KindTooLarge, 0},
 	} {
 		m := &nats.Msg{Subject: api.SubjectPut + "k", Data: make([]byte, c.size-len("/k"))}
-		r, err := Find(m.Subject).ParseWithin(m, "", mvcc.Limits{TxnOps: api.MaxTxnOps, RequestBytes: c.limit}, &command.Roster{Version: c.version})
+		r, err := Find(m.Subject).ParseWithin(m, "", mvcc.Limits{TxnOps: api.MaxTxnOps, RequestBytes: c.limit}, &command.Roster{Version: roster.OldestServed})
 		if api.KindOf(err) != c.want || err == nil && r.EntryBytesMax() != c.entryMax {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -26,7 +26,7 @@ const requestFile = "dev.request"
 func readRequest(dir string) (r request, err error) {
 	raw, err := os.ReadFile(filepath.Join(dir, requestFile))
 	if err != nil {
-		return r, fmt.Errorf("the running kvorum dev is an older version, which cannot resize its cluster: stop it first (%w)", err)
+		return r, err
 	}
 	return r, json.Unmarshal(raw, &r)
 }

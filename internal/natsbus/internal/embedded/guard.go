@@ -136,7 +136,7 @@ func (g *Guard) note(r natsx.Route, other identity.Identity) {
 	case len(g.contacts) >= contactsMax:
 		return
 	case other.Kind == identity.Unannounced:
-		g.server.Log.Warn("refusing a server that is too old to announce its cluster; rolling upgrades start from 0.9.0: "+
+		g.server.Log.Warn("refusing a server that is too old to announce its cluster; rolling upgrades start from 0.10.0: "+
 			"if it is a fan-out, upgrade it; if it is a member, stop all nodes and upgrade them together; "+
 			"if it belongs to another cluster, remove this cluster's addresses from its settings", "server", c.Name, "host", c.Host)
 	default:

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
@@ -47,6 +48,8 @@ type Manager struct {
 	peers *cluster.Peers
 	gate  *Gate
 
+	// founding says that the node has started in a cluster that was new, or with an empty data directory. See CheckVersion.
+	founding bool
 	self     *command.Member // this node's entry for the roster; set by Join
 	unwanted atomic.Uint64   // a member whose removal was requested at cluster version 0
 	outdated atomic.Uint64   // the incarnation of the node that isOutdated logged last
@@ -54,7 +57,7 @@ type Manager struct {
 
 // New returns a Manager. peers must deliver Raft's messages to gate.
 func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers, gate *Gate) *Manager {
-	return &Manager{Options: o, raft: raft, data: data, peers: peers, gate: gate}
+	return &Manager{Options: o, raft: raft, data: data, peers: peers, gate: gate, founding: data.Roster().GetVersion() < roster.OldestServed}
 }
 
 // Run returns when ctx has ended and all its goroutines have stopped. It calls caughtUp when a

@@ -170,7 +170,7 @@ func newTestServer(t testing.TB, st emptyStore) *testServer {
 	log := slog.New(slog.DiscardHandler)
 	fail := func(err error) { t.Errorf("the node stops: %v", err) }
 	o := Options{
-		Log: log, Fail: fail, Limits: mvcc.LimitsOf(nil), Raft: raft, Data: data, Floor: &stamper.Floor{},
+		Log: log, Fail: fail, Limits: mvcc.LimitsOf(nil), Raft: raft, Data: data, Floor: &stamper.Floor{}, CheckVersion: func() *api.Error { return nil },
 		Auth:        authn.NewAuthenticator(t.Context(), authn.NewUsers(raft), new(atomic.Bool), nil, authn.Tokens{}),
 		Maintenance: maintenance.New(maintenance.Options{Log: log, Fail: fail}, raft, data, nil),
 		Usage:       clients.Members{Ledger: clients.New("a", raft.State, nil)},

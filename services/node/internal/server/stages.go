@@ -39,6 +39,7 @@ func stages() []stage {
 		queue,
 		authenticate,
 		admit,
+		requireVersion,
 		parse,
 		checkStamp,
 		limitRate,

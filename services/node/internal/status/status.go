@@ -74,6 +74,8 @@ func (s *Reporter) status(r *replica.Replica) *kvpb.StatusResponse {
 	resp.State = api.StateWhole
 	if s.Data.Rebuilding() {
 		resp.State, resp.StateReason = api.StateRebuilding, s.Data.Get().Reason
+	} else if err := s.Members.CheckVersion(); err != nil && role.Leader != 0 {
+		resp.StateReason = err.Message
 	}
 	resp.Members = s.Peers.Members(s.Data.Roster(), role.Leader)
 	for _, m := range resp.Members {
@@ -89,7 +91,7 @@ func (s *Reporter) Alarms() (kinds []string) {
 	if role := s.Raft.Role(); role.Leader == 0 || (role.Leading && !role.Serving) {
 		kinds = append(kinds, string(api.KindNoLeader))
 	}
-	if s.Data.Rebuilding() || s.Raft.Behind() {
+	if s.Data.Rebuilding() || s.Raft.Behind() || s.Members.CheckVersion() != nil {
 		kinds = append(kinds, string(api.KindUnavailable))
 	}
 	if s.Maintenance.Space.Alarm() {
@@ -111,4 +113,9 @@ func readiness(alarms []string) error {
 }
 
 // Readiness is nil if the node serves linearizable requests, as far as it knows.
-func (s *Reporter) Readiness() error { return readiness(s.Alarms()) }
+func (s *Reporter) Readiness() error {
+	if err := s.Members.CheckVersion(); err != nil && s.Raft.Role().Leader != 0 {
+		return err
+	}
+	return readiness(s.Alarms())
+}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -26,11 +25,11 @@ func (backup) Save(s feature.State, page feature.Page, from []byte) (next []byte
 	if len(from) >= 4 {
 		n = binary.BigEndian.Uint32(from)
 	}
-	for guard := retention.Guard(); int64(n) < int64(len(all)); n, guard = n+1, nil {
+	for ; int64(n) < int64(len(all)); n++ {
 		if page.Full() {
 			return binary.BigEndian.AppendUint32(nil, n), nil
 		}
-		if err := page.Add(&kvpb.BackupPage{Rules: guard, Quotas: []*kvpb.Quota{all[n].show()}}); err != nil {
+		if err := page.Add(&kvpb.BackupPage{Quotas: []*kvpb.Quota{all[n].show()}}); err != nil {
 			return nil, err
 		}
 	}

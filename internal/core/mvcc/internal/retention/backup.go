@@ -24,14 +24,8 @@ type backup struct{ owner Owner }
 
 func (backup) In(p *kvpb.BackupPage) bool { return len(rulesOf(p))+len(p.Versions) > 0 }
 
-// Guard returns a deliberately invalid retention rule, which is added as the last rule of a backup page with quotas. Without it,
-// older releases would silently ignore the quotas. With it, they refuse the page and print the rule's prefix, which is a message
-// for the user.
-func Guard() []*kvpb.BackupRule {
-	return []*kvpb.BackupRule{{Prefix: []byte("(this backup has quotas: use a newer release)")}}
-}
-
-// rulesOf returns the retention rules of a page, without the invalid rule that Guard adds.
+// rulesOf returns the retention rules of a page. Releases up to 0.10.0 add an invalid rule to a page with quotas, so that those
+// without quotas refuse it. That rule is left out.
 func rulesOf(p *kvpb.BackupPage) []*kvpb.BackupRule {
 	if last := len(p.Rules) - 1; len(p.Quotas) > 0 && last >= 0 && p.Rules[last].Versions == 0 {
 		return p.Rules[:last]

@@ -123,7 +123,7 @@ func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
 	var rows, reasons []string
 	for _, n := range all {
 		rows = append(rows, statusRow(n))
-		if why := n.Status.GetStateReason(); why != "" {
+		if why := n.Status.GetStateReason(); why != "" && n.Status.GetState() != api.StateWhole { // the findings have any other reason
 			reasons = append(reasons, fmt.Sprintf("%s is %s: %s", n.Status.GetNode(), n.Status.GetState(), why))
 		}
 		if line := diagnosis.StandbyLine(all, n.Status); line != "" {
