@@ -1096,6 +1096,9 @@ type Command struct {
 	// From cluster version 8 on: the auth revision at which the principal's credentials were
 	// last known to be valid. 0: unknown.
 	LoginRevision uint64 `protobuf:"varint,17,opt,name=login_revision,json=loginRevision,proto3" json:"login_revision,omitempty"`
+	// From cluster version 11 on, for a relay's repeat of a command: like id_floor, in the window of
+	// the ids that relays have added.
+	AddedIdFloor  uint64 `protobuf:"varint,18,opt,name=added_id_floor,json=addedIdFloor,proto3" json:"added_id_floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1364,6 +1367,13 @@ func (x *Command) GetLoginRevision() uint64 {
 	return 0
 }
 
+func (x *Command) GetAddedIdFloor() uint64 {
+	if x != nil {
+		return x.AddedIdFloor
+	}
+	return 0
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -1574,8 +1584,7 @@ const file_internal_core_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RolesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.kvorum.command.v1.AuthRoleR\x05value:\x028\x01\"\xdb\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.kvorum.command.v1.AuthRoleR\x05value:\x028\x01\"\x81\v\n" +
 	"\aCommand\x12)\n" +
 	"\x03put\x18\x01 \x01(\v2\x15.kvorum.v1.PutRequestH\x00R\x03put\x12B\n" +
 	"\fdelete_range\x18\x02 \x01(\v2\x1d.kvorum.v1.DeleteRangeRequestH\x00R\vdeleteRange\x12)\n" +
@@ -1608,7 +1617,8 @@ const file_internal_core_command_command_proto_rawDesc = "" +
 	"\x0everified_since\x18\x0e \x01(\x04R\rverifiedSince\x12\x12\n" +
 	"\x04note\x18\x0f \x01(\tR\x04note\x12\x19\n" +
 	"\bid_floor\x18\x10 \x01(\x04R\aidFloor\x12%\n" +
-	"\x0elogin_revision\x18\x11 \x01(\x04R\rloginRevisionB\x04\n" +
+	"\x0elogin_revision\x18\x11 \x01(\x04R\rloginRevision\x12$\n" +
+	"\x0eadded_id_floor\x18\x12 \x01(\x04R\faddedIdFloorB\x04\n" +
 	"\x02opB\x0e\n" +
 	"\f_if_revisionB0Z.github.com/kvorum/kvorum/internal/core/commandb\x06proto3"
 

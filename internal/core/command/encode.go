@@ -13,6 +13,9 @@ import (
 // requestHashBytes is how much of a request's hash is kept.
 const requestHashBytes = 16
 
+// AddedIDPrefix begins each message id that a relay adds to a write, from cluster version 11 on.
+const AddedIDPrefix = "kvorum.relay."
+
 // Encode encodes a validated command for the log, with its principal. A message id makes the command take effect only once. If
 // there is one, Encode adds the id and a hash of the request, which detects different requests that use the same id by mistake.
 //
@@ -44,6 +47,11 @@ const stampBytes = 16
 func AppendStamp(encoded []byte, idFloor, loginRevision uint64) []byte {
 	encoded = protoparts.AppendInt(encoded, 16, int64(idFloor))
 	return protoparts.AppendInt(encoded, 17, int64(loginRevision))
+}
+
+// AppendAddedIDFloor adds the field Command.AddedIdFloor to the result of AppendStamp.
+func AppendAddedIDFloor(encoded []byte, floor uint64) []byte {
+	return protoparts.AppendInt(encoded, 18, int64(floor))
 }
 
 // Hash returns the hash by which two encoded requests with the same message id are compared.

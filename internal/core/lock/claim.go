@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -71,6 +72,9 @@ func grantID(id string) string {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(id))
+	if strings.HasPrefix(id, command.AddedIDPrefix) {
+		return command.AddedIDPrefix + hex.EncodeToString(sum[:16])
+	}
 	return "kvorum.grant." + hex.EncodeToString(sum[:16])
 }
 

@@ -28,6 +28,7 @@ type Machine struct {
 	limits    limits
 	meta      stored.Meta // as of the last applied entry
 	dedup     *dedup.Window
+	added     *dedup.Window // of the message ids that relays have added
 	segments  pending.Segments
 	live      *livekeys.Index // nil while a backup is loaded
 	queues    *lockqueue.Queues
@@ -113,7 +114,10 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 	if m.meta, err = readMeta(view, index); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
-	if m.dedup, err = dedup.Open(view, &m.meta, l.dedup); err != nil {
+	if m.dedup, err = dedup.Open(view, m.meta.DedupTail, m.meta.DedupHead, l.dedup); err != nil {
+		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
+	}
+	if m.added, err = dedup.Open(view, dedup.FirstAdded+m.meta.AddedTail, dedup.FirstAdded+m.meta.AddedHead, l.dedup.ForAdded()); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.segments, err = pending.OpenSegments(view); err != nil {
@@ -255,6 +259,7 @@ func (m *Machine) write(b *batch) error {
 		return err
 	}
 	m.dedup.EndBatch()
+	m.added.EndBatch()
 	b.Src.Overlay.Newest(m.hot.Set)
 	m.hot.AddTombstones(b.tombstones)
 	if b.liveOverflow() {
@@ -284,6 +289,7 @@ func (m *Machine) publish() {
 		DiscardTS: m.features.discardTS(m.meta.CompactedTS), compactedTS: m.meta.CompactedTS, featureSnapshots: m.features.snapshots(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.Show(), queues: m.queues.Show(),
 		Unlisted: m.unlisted, Purged: min(m.purged, m.meta.Compacted), owned: m.owners.publish(), ids: m.dedup.Extent(),
+		nextAdded: m.added.Extent().Head,
 	})
 }
 

@@ -62,6 +62,8 @@ type Published struct {
 	owned map[uint64]int64 // leases by the id of their owner
 	ids   dedup.Extent
 
+	nextAdded uint64 // the number that the next added message id will get
+
 	compactedTS store.TS // of the compacted revision
 
 	featureSnapshots

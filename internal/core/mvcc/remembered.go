@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/internal/core/store"
@@ -33,7 +34,26 @@ func (p *Published) CoversFloor(floor uint64) bool { return p.ids.Covers(floor) 
 // ScaleWindow sets how many message ids the deduplication window holds, so that simulations can use a small window. The size
 // affects the results of log entries, so every Machine of the cluster needs the same size, each time it is opened and before it
 // applies anything.
-func (m *Machine) ScaleWindow(ids int) { m.dedup.SetSize(ids) }
+func (m *Machine) ScaleWindow(ids int) {
+	l := m.limits.dedup
+	l.IDs = ids
+	m.dedup.SetLimits(l)
+	m.added.SetLimits(l.ForAdded())
+}
+
+// AddedID returns the message id that a relay gives a write without one, from a text that no other write has. floor is the
+// command.Command.AddedIdFloor for a repeat of that write, or 0 if the cluster's version has none.
+func (p *Published) AddedID(unique string) (id string, floor uint64) {
+	if !capability.ShortLivedIDs.In(p.Roster) {
+		return unique, 0
+	}
+	return command.AddedIDPrefix + unique, p.nextAdded + 1
+}
+
+// TakesIDRoom reports whether a message id counts against IDRoom.
+func (p *Published) TakesIDRoom(msgID string) bool {
+	return msgID != "" && !dedup.IsAdded(msgID, p.Roster)
+}
 
 // NextID returns the sequence number that the next message id will get in the deduplication window.
 func (p *Published) NextID() uint64 { return p.ids.Head }
@@ -58,7 +78,11 @@ func (m *Machine) Recall(c *command.Command) (Result, bool, error) {
 		return Result{}, false, err
 	}
 	defer view.Close()
-	old, found, err := m.dedup.Recall(view, m.dedup.Hash(c.MsgId), c, dedup.MatchesAnonymous(m.auth, m.roster))
+	ids := m.dedup
+	if dedup.IsAdded(c.MsgId, m.roster) {
+		ids = m.added
+	}
+	old, found, err := ids.Recall(view, ids.Hash(c.MsgId), c, dedup.MatchesAnonymous(m.auth, m.roster))
 	res := Result(old)
 	if found && !res.Duplicate {
 		res.fail(res.Err, m.meta.Revision)

@@ -83,6 +83,8 @@ type Attempt[T any] struct {
 	Waited time.Duration
 	// AddID says that the request must get a message id, which all of its later attempts keep.
 	AddID bool
+	// Repeat says that an earlier attempt may have taken effect.
+	Repeat bool
 }
 
 // transmission is an attempt that has no answer yet.
@@ -188,6 +190,7 @@ func (q *Queue[T]) Send(now int64) (attempts []Attempt[T]) {
 		c.began = c.start()
 		a.ID, a.Waited, a.AddID = q.attempts, time.Duration(now-c.began), !c.Idempotent && c.MayAddID && q.leader != q.self
 		c.latest, c.attempts, c.Idempotent = a.ID, append(c.attempts, a.ID), c.Idempotent || a.AddID
+		a.Repeat = c.open > 0
 		c.open++
 		q.sent[a.ID] = transmission[T]{call: c, to: q.leader, term: q.term, sent: now}
 	}

@@ -34,7 +34,8 @@ type relayed struct {
 	command *command.Command // nil if the leader calls request.lead instead
 	msgID   string
 	addedID bool
-	wait    int64 // how much longer than others it may take
+	idFloor uint64 // of an added id
+	wait    int64  // how much longer than others it may take
 }
 
 // relayRoute carries a relay's attempts to another node in their order, and the answers back. Once it is closed, it loses them all.
@@ -75,6 +76,9 @@ func (r *relay) send() {
 	for _, a := range r.queue.Send(r.n.now()) {
 		if a.AddID {
 			a.Request.msgID, a.Request.addedID = "added-"+strconv.FormatInt(r.n.w.id(), 10), true
+			if a.Request.command != nil {
+				a.Request.msgID, a.Request.idFloor = r.n.machine.Published().AddedID(a.Request.msgID)
+			}
 		}
 		r.attempt(a, r.nodeNamed(leader), term)
 	}
@@ -123,6 +127,10 @@ func (r *relay) attempt(a resend.Attempt[*relayed], to *node, term uint64) {
 		}
 	}
 	at.applied = func(res mvcc.Result) {
+		if q.addedID && res.Err != nil && res.Err.Message == mvcc.ErrFloorExpired.Message {
+			at.refuse()
+			return
+		}
 		outcome, revision := resend.Succeeded, res.Revision
 		if res.Err != nil {
 			outcome = resend.Failed
@@ -148,6 +156,9 @@ func (r *relay) attempt(a resend.Attempt[*relayed], to *node, term uint64) {
 	}
 	data, err := command.Encode(proto.CloneOf(q.command), q.msgID, r.n.w.principal())
 	r.n.must(err)
+	if a.Repeat {
+		data = command.AppendAddedIDFloor(data, q.idFloor)
+	}
 	p.Command, p.Term, p.Sender = data, term, nameOf(r.n.id)
 	there(func() { to.serveWrite(p, left) })
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nuid"
 
 	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/internal/natsbus"
@@ -65,6 +64,7 @@ type call struct {
 	done    func(*nats.Msg)
 	retries Retries
 	arrived int64
+	idFloor uint64    // of record.AddedID
 	sent    int       // the number of its attempts
 	refusal error     // the last error that has deferred it
 	omitted *nats.Msg // an answer with the outcome resend.Omitted
@@ -77,7 +77,7 @@ type call struct {
 func (c *call) plain() bool { return c.done == nil && c.record.Reply == "" }
 
 // newCall returns the call for a request, which takes no memory of the relay yet.
-func newCall(q Request, now int64) *resend.Call[call] {
+func newCall(q Request, now int64, node Node) *resend.Call[call] {
 	m := q.Msg
 	c := &resend.Call[call]{
 		Request: call{
@@ -99,7 +99,8 @@ func newCall(q Request, now int64) *resend.Call[call] {
 		c.Idempotent, c.MayAddID = !q.Op.Write || HasID(m.Header), true
 	}
 	if c.Waits && !c.Idempotent && c.MayAddID { // also at this node, because the id keeps its place in the lock's queue
-		c.Idempotent, c.Request.record.AddedID = true, nuid.Next()
+		c.Idempotent = true
+		c.Request.record.AddedID, c.Request.idFloor = node.NewID()
 	}
 	return c
 }

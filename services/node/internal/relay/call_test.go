@@ -45,7 +45,7 @@ func TestWhatIsIdempotent(t *testing.T) {
 		"a change of the leader": {Request: request("a", api.SubjectMoveLeader, 1, nil)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			call := newCall(c.Request, 1)
+			call := newCall(c.Request, 1, &follower{})
 			must.Equal(t, [3]bool{call.Idempotent, call.MayAddID, call.Request.record.AddedID != ""}, c.want)
 		})
 	}
@@ -53,21 +53,21 @@ func TestWhatIsIdempotent(t *testing.T) {
 
 // Otherwise each leader would give the request a newer id floor.
 func TestUnmappedRequestGetsTheNodesStamp(t *testing.T) {
-	got, _ := natsbus.CutStamp(newCall(request("a", api.SubjectPut+"a", 1, nil), 1).Request.record.Subject)
+	got, _ := natsbus.CutStamp(newCall(request("a", api.SubjectPut+"a", 1, nil), 1, nil).Request.record.Subject)
 	must.Equal(t, got, "7-3")
 }
 
 func TestFloodLeavesRoomForOthers(t *testing.T) {
 	for size, share := range map[int]int64{16_000: smallShare, 1 << 20: fair.BurstBytes()} {
 		r := &Relay{small: fair.NewPool(smallShare), large: fair.NewPool(fair.BurstBytes())}
-		flood, admitted := newCall(request("flood", api.SubjectPut+"a", size, nil), 1).Request, int64(0)
+		flood, admitted := newCall(request("flood", api.SubjectPut+"a", size, nil), 1, nil).Request, int64(0)
 		for r.admit(&flood) {
 			admitted += int64(size)
 		}
 		if admitted > share || admitted < share*9/10 {
 			t.Errorf("%d bytes of requests of %d are admitted", admitted, size)
 		}
-		must.Equal(t, r.admit(&newCall(request("other", api.SubjectPut+"a", size, nil), 1).Request), true)
+		must.Equal(t, r.admit(&newCall(request("other", api.SubjectPut+"a", size, nil), 1, nil).Request), true)
 	}
 }
 

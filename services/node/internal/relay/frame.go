@@ -24,6 +24,9 @@ type Record struct {
 	Waited time.Duration
 	// AddedID is the message id that the relay has chosen for a write that has none.
 	AddedID string
+	// AddedIDFloor lets the store refuse the write if it has forgotten that id. Only a repeat has it: the node's state may be so old
+	// that its floor has expired, which must not fail a first attempt.
+	AddedIDFloor uint64
 	// Subject is the one on which the request arrived, with its stamp and principal. Reply is the client's reply subject, which
 	// identifies its connection.
 	Subject, Reply string
@@ -51,8 +54,8 @@ func (r *Record) appendTo(frame []byte) []byte {
 			fields = protowire.AppendString(protowire.AppendString(fields, name), value)
 		}
 	}
-	if r.Read {
-		fields = protowire.AppendVarint(fields, 1)
+	if r.Read || r.AddedIDFloor != 0 {
+		fields = protowire.AppendVarint(protowire.AppendVarint(fields, protowire.EncodeBool(r.Read)), r.AddedIDFloor)
 	}
 	return protowire.AppendBytes(protowire.AppendBytes(frame, fields), r.Data)
 }
@@ -86,6 +89,9 @@ func cutRecord(frame []byte) (r Record, rest []byte, err error) {
 		}
 	}
 	r.Read = in.at < len(fields) && in.number() != 0
+	if in.at < len(fields) {
+		r.AddedIDFloor = in.number()
+	}
 	if in.failed {
 		return Record{}, nil, errMalformed
 	}

@@ -36,6 +36,8 @@ type Node interface {
 	ServeRelayed([]Relayed)
 	// Refusal returns the reply to a request that fails in the relay, and records that failure. It does not read q.Data.
 	Refusal(op *wire.Operation, q *Record, took time.Duration, err error) *nats.Msg
+	// NewID returns a message id for a write that has none, and its Record.AddedIDFloor.
+	NewID() (id string, floor uint64)
 	// Reachable reports whether another member responds.
 	Reachable(name string) bool
 }
@@ -113,7 +115,7 @@ func (r *Relay) Follow(leader string, term uint64) {
 // Take relays a request. Requests whose order matters must be taken on one goroutine.
 func (r *Relay) Take(q Request) {
 	now := r.now()
-	c := newCall(q, now)
+	c := newCall(q, now, r.Node)
 	if !r.admit(&c.Request) {
 		r.fail(&c.Request, admission.ErrShare("writes"))
 		return

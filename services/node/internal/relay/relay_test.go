@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/lock"
@@ -57,6 +58,8 @@ func (*follower) Refusal(_ *wire.Operation, _ *Record, _ time.Duration, err erro
 	return &nats.Msg{Header: a.Header, Data: a.Body}
 }
 
+func (*follower) NewID() (id string, floor uint64) { return nuid.Next(), 9 }
+
 func (f *follower) Reachable(string) bool { return !f.cutOff }
 
 // flush does what the relay's goroutine would.
@@ -105,7 +108,7 @@ func TestAnswerToARepeat(t *testing.T) {
 			f.Follow("c", 2)
 			f.flush()
 			second := f.next("c")
-			if first.AddedID == "" || second.AddedID != first.AddedID || second.Subject != first.Subject {
+			if first.AddedID == "" || second.AddedID != first.AddedID || second.Subject != first.Subject || first.AddedIDFloor != 0 || second.AddedIDFloor != 9 {
 				t.Fatalf("%+v is repeated as %+v", first, second)
 			}
 			h := f.answer(second, c.answer).Header

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nuid"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
@@ -70,7 +69,10 @@ func (r *Relay) due(term uint64) []Relayed {
 	for _, a := range r.queue.Send(r.now()) {
 		c := &a.Request
 		if c.sent++; a.AddID {
-			c.record.AddedID = nuid.Next()
+			c.record.AddedID, c.idFloor = r.Node.NewID()
+		}
+		if a.Repeat {
+			c.record.AddedIDFloor = c.idFloor
 		}
 		c.record.attempt, c.record.Waited = a.ID, a.Waited
 		if c.retries == RetryOverloaded { // no client is waiting, so the leader may take its usual time

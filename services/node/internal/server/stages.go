@@ -210,7 +210,7 @@ func authorize(r *request) error {
 // and a place among the requests that wait for locks.
 func reserve(r *request) error {
 	q, users := r.Parsed, r.state.Judge
-	if q.MsgID != "" && q.Command != nil {
+	if q.Command != nil && r.state.TakesIDRoom(q.MsgID) {
 		if err := r.ticket.AdmitID(r.server.Raft.State().IDRoom()); err != nil {
 			return err
 		}

@@ -75,17 +75,17 @@ func fromSame(before, now string, matchAnonymous bool) bool {
 	return before == now || (matchAnonymous && (before == auth.Anonymous || now == auth.Anonymous))
 }
 
-// Open reads the remembered message ids from a view of the state. m is the meta record of that state.
-func Open(view store.View, m *stored.Meta, l Limits) (*Window, error) {
-	d := &Window{limits: l, seed: maphash.MakeSeed(), tail: m.DedupTail, head: m.DedupTail, fresh: map[uint64][]byte{}}
-	if n := m.DedupHead - m.DedupTail; n > uint64(l.idsMax()) {
+// Open reads the remembered message ids with the numbers in [tail, head) from a view of the state.
+func Open(view store.View, tail, head uint64, l Limits) (*Window, error) {
+	d := &Window{limits: l, seed: maphash.MakeSeed(), tail: tail, head: tail, fresh: map[uint64][]byte{}}
+	if n := head - tail; n > uint64(l.idsMax()) {
 		return nil, fmt.Errorf("%w: meta record with %d remembered ids, more than %d", store.ErrCorrupt, n, l.idsMax())
 	} else if n == 0 {
 		return d, nil
 	}
 	// The record that contains the oldest id begins at most store.MaxCommands-1 numbers earlier.
 	lower := d.tail - min(d.tail, store.MaxCommands-1)
-	it := view.Scan(stored.AppendSlotKey(nil, lower), stored.AppendSlotKey(nil, m.DedupHead), false)
+	it := view.Scan(stored.AppendSlotKey(nil, lower), stored.AppendSlotKey(nil, head), false)
 	defer it.Close()
 	for it.Next() {
 		b := it.Value()
@@ -99,8 +99,8 @@ func Open(view store.View, m *stored.Meta, l Limits) (*Window, error) {
 	if err := it.Err(); err != nil {
 		return nil, err
 	}
-	if d.head != m.DedupHead {
-		return nil, fmt.Errorf("%w: dedup slots end at number %d, not %d", store.ErrCorrupt, d.head, m.DedupHead)
+	if d.head != head {
+		return nil, fmt.Errorf("%w: dedup slots end at number %d, not %d", store.ErrCorrupt, d.head, head)
 	}
 	return d, nil
 }

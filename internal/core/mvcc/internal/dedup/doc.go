@@ -18,7 +18,7 @@
 //
 // After entry 2, A has been evicted, and a command with that id would run again. Its slot is still stored, because a
 // record is deleted only together with its last id. From cluster version 6 on, old ids are evicted later than this:
-// see growth.go.
+// see growth.go. The ids that relays add have a second window: see added.go.
 //
 // Memory has only a hash of each id. A lookup reads the slots whose hash matches, and compares their ids. slot.go and
 // brief.go have the formats, and purge.go removes purged values from the replies.

@@ -54,8 +54,8 @@ type Extent struct {
 // Extent returns the present bounds of the window.
 func (d *Window) Extent() Extent { return Extent{d.tail, d.head, d.bytes, d.limits} }
 
-// SetSize changes Limits.IDs.
-func (d *Window) SetSize(ids int) { d.limits.IDs = ids }
+// SetLimits replaces the limits that Open was given.
+func (d *Window) SetLimits(l Limits) { d.limits = l }
 
 // Len returns the number of ids in the window.
 func (w Extent) Len() int { return int(w.Head - w.Tail) }

@@ -32,7 +32,7 @@ func newFixture(t *testing.T, l Limits, version uint32) *fixture {
 	var err error
 	f.view, err = f.state.Read(0)
 	f.must(err)
-	f.Window, err = Open(f.view, &stored.Meta{}, l)
+	f.Window, err = Open(f.view, 0, 0, l)
 	f.must(err)
 	t.Cleanup(func() { f.view.Close() })
 	return f
@@ -171,7 +171,7 @@ func TestRecordsFollowTheWindow(t *testing.T) {
 			t.Fatalf("the window is %+v, with %d records in memory", was, len(f.fresh))
 		}
 		var err error
-		f.Window, err = Open(f.view, &stored.Meta{DedupTail: was.Tail, DedupHead: was.Head}, f.limits)
+		f.Window, err = Open(f.view, was.Tail, was.Head, f.limits)
 		f.must(err)
 		if got := f.remembered(strings.Join(all, " ")); got != strings.Join(all[was.Tail:], " ") || f.bytes != was.Bytes {
 			t.Fatalf("the window %+v is opened with %d bytes and the ids %s", was, f.bytes, got)

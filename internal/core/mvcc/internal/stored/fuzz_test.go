@@ -126,6 +126,7 @@ func FuzzRow(f *testing.F) {
 
 func FuzzMeta(f *testing.F) {
 	f.Add(AppendMeta(nil, &Meta{Index: 1, Term: 2, Revision: 3, Compacted: 2, CompactedTS: 1025, DedupTail: 4, DedupHead: 5}))
+	f.Add(AppendMeta(nil, &Meta{Index: 1, Time: 2, AddedTail: 3, AddedHead: 4}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMeta(sealed(MetaKey, b))
 		if err != nil {
