@@ -23,7 +23,7 @@ import (
 // each other. Only the KeyValue API of the previous release keeps their order. No acknowledged write is lost, and none is applied twice.
 func TestRollingUpgradeUnderPipelinedLoad(t *testing.T) {
 	t.Parallel()
-	c := harness.StartFrom(t, harness.PreviousRelease(t), harness.Options{NatsKV: true})
+	c := harness.StartFrom(t, harness.PreviousRelease(t), harness.Options{NatsKV: true, Fanouts: 1})
 	root := c.EnableUsers(harness.User("web", "secret", "root")...)
 	var stop atomic.Bool
 	var bursts [6]atomic.Int64
@@ -58,7 +58,8 @@ func TestRollingUpgradeUnderPipelinedLoad(t *testing.T) {
 		clients.Go(func() {
 			for !stop.Load() {
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the replies of a stopped node never come
-				before, err := writer.Acknowledged, writer.Burst(ctx, 20)
+				before := writer.Acknowledged
+				err := writer.Burst(ctx, 20)
 				cancel()
 				if err != nil {
 					t.Errorf("connection %d: %v", i, err)

@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
@@ -46,15 +49,24 @@ func removeThirdNode(t *testing.T, c *harness.Cluster) {
 }
 
 // Its first requests would otherwise meet the faults that later cluster versions have fixed.
-func TestNewClusterWaitsForItsFounders(t *testing.T) {
+func TestNewClusterServesOnlyAtTheNewestVersion(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{OwnUsers: true})
-	harness.KillAll(c.Nodes)
 	harness.Wipe(c.Nodes...)
-	harness.StartAll(c.Nodes[:2])
-	expectRefusal(t, c, 0, "once all of its initial members have started")
-	removeThirdNode(t, c)
-	c.AwaitPut("a write", c.ClientOf(0), "/a", nil)
+	harness.StartAll(c.Nodes)
+	nc := connect.NATS(t, c.URLs[0], nats.RetryOnFailedConnect(true), nats.ReconnectWait(time.Millisecond), nats.MaxReconnects(-1))
+	addition := &nats.Msg{Subject: api.SubjectPut + "n", Header: nats.Header{api.HeaderAdd: {"1"}}} // needs version 10
+	for ctx := waittest.Context(t); ; {
+		reply, err := nc.RequestMsg(addition, 100*time.Millisecond)
+		if err != nil || reply.Header.Get(api.HeaderError) == string(api.KindNoLeader) {
+			must.OK(t, ctx.Err())
+			continue
+		}
+		if reply.Header.Get(api.HeaderError) != "" {
+			t.Fatalf("the first reply of a leader is %v %s", reply.Header, reply.Data)
+		}
+		return
+	}
 }
 
 const tooOld = "serves clients only from version 10"
