@@ -33,7 +33,7 @@ type LeaseOption func(*kvpb.LeaseGrantRequest)
 // server chooses one otherwise.
 func LeaseID(id int64) LeaseOption { return func(r *kvpb.LeaseGrantRequest) { r.Id = id } }
 
-// GrantLease grants a lease that goes on for ttl, of whole milliseconds, after
+// GrantLease grants a lease that goes on for ttl, rounded up to milliseconds, after
 // its last renewal. Who holds one for as long as the process lives is better
 // served by a Session.
 func (c *Client) GrantLease(ctx context.Context, ttl time.Duration, opts ...LeaseOption) (Lease, error) {
@@ -43,10 +43,7 @@ func (c *Client) GrantLease(ctx context.Context, ttl time.Duration, opts ...Leas
 
 // grantLease also returns the UID header of the reply.
 func (c *Client) grantLease(ctx context.Context, ttl time.Duration, opts ...LeaseOption) (lease Lease, uid string, err error) {
-	if err := checkMillis("ttl", ttl); err != nil {
-		return Lease{}, "", err
-	}
-	req := &kvpb.LeaseGrantRequest{TtlMillis: ttl.Milliseconds()}
+	req := &kvpb.LeaseGrantRequest{TtlMillis: wholeMillis(ttl).Milliseconds()}
 	for _, o := range opts {
 		o(req)
 	}

@@ -32,13 +32,10 @@ func (r RetentionRule) Proto() *kvpb.RetentionRule {
 // Retain sets the retention rule of a prefix. The rule keeps the given number of versions of each key, each for at most maxAge
 // after it was replaced, or without a time limit if maxAge is 0. It needs the role root.
 func (c *Client) Retain(ctx context.Context, prefix string, versions int64, maxAge time.Duration) error {
-	switch {
-	case versions < 1:
+	if versions < 1 {
 		return api.Errorf(api.KindBadRequest, "a retention rule keeps at least 1 version, not %d", versions)
-	case maxAge%time.Millisecond != 0:
-		return api.Errorf(api.KindBadRequest, "the duration %v is not whole milliseconds", maxAge)
 	}
-	return c.Call(ctx, api.SubjectRetentionSet, &kvpb.RetainRequest{Prefix: []byte(prefix), Versions: versions, ForMillis: maxAge.Milliseconds()}, new(kvpb.RetentionResponse))
+	return c.Call(ctx, api.SubjectRetentionSet, &kvpb.RetainRequest{Prefix: []byte(prefix), Versions: versions, ForMillis: wholeMillis(maxAge).Milliseconds()}, new(kvpb.RetentionResponse))
 }
 
 // RemoveRetention removes the retention rule of a prefix, and the versions that no other rule keeps. The error is ErrNotFound if

@@ -14,8 +14,9 @@ import (
 // Snapshot is all keys of a span at one revision, in memory. It never changes and is safe
 // for concurrent use. Snapshots share their values: do not modify them. The zero value is empty.
 type Snapshot struct {
-	revision int64
-	keys     treap.Map[KeyValue]
+	revision   int64
+	clusterUID string
+	keys       treap.Map[KeyValue]
 }
 
 // Snapshot reads all keys of a span at the newest revision. It fails with ErrCompacted if
@@ -31,7 +32,7 @@ func (c *Client) Snapshot(ctx context.Context, s Span) (*Snapshot, error) {
 			return nil, err
 		}
 		if req.Revision == 0 {
-			snap.revision = page.GetRevision()
+			snap.revision, snap.clusterUID = page.GetRevision(), pinOf(ctx).known()
 		}
 		for _, kv := range page.GetKvs() {
 			stored := optional(kv)
@@ -46,6 +47,9 @@ func (c *Client) Snapshot(ctx context.Context, s Span) (*Snapshot, error) {
 
 // Revision is the revision at which the span had these keys.
 func (s *Snapshot) Revision() int64 { return s.revision }
+
+// ClusterUID identifies the store that Revision belongs to: see OneStore. It is empty if the server has not told it.
+func (s *Snapshot) ClusterUID() string { return s.clusterUID }
 
 // Len is the number of keys.
 func (s *Snapshot) Len() int { return s.keys.Len() }
@@ -96,7 +100,7 @@ func (s *Snapshot) Changes(since *Snapshot) iter.Seq[Event] {
 
 // apply returns a new snapshot with the events of r applied.
 func (s *Snapshot) apply(r Revision) *Snapshot {
-	next := &Snapshot{revision: r.Revision, keys: s.keys}
+	next := &Snapshot{revision: r.Revision, clusterUID: s.clusterUID, keys: s.keys}
 	for _, e := range r.Events {
 		var kv *KeyValue
 		if !e.Delete {

@@ -28,9 +28,6 @@ func putOp(key string, value []byte, o writeOptions) Op {
 		req.OwnTtlMillis = req.TtlMillis
 	}
 	err := o.checkInTxn(Key(key))
-	if err == nil {
-		err = checkMillis("WithTTL", o.ttl)
-	}
 	return Op{request: &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: req}}, err: err}
 }
 

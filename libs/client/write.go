@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -39,11 +40,11 @@ func IfRevision(n int64) WriteOption { return func(o *writeOptions) { o.ifRevisi
 // WithLease attaches a put key to a lease.
 func WithLease(id int64) WriteOption { return func(o *writeOptions) { o.lease = id } }
 
-// WithTTL gives a put key a time to live of its own, of whole milliseconds from
+// WithTTL gives a put key a time to live of its own, rounded up to milliseconds, from
 // api.MinTTLMillis on: it is deleted that long after its last put, and watchers
 // are told that it expired. A later put without WithTTL makes it stay. Not
 // together with WithLease; 0 is none. Additions differ: see Client.Add.
-func WithTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.ttl = d } }
+func WithTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.ttl = wholeMillis(d) } }
 
 // KeepLease leaves a put key with the lease or the time to live that it has; the latter starts again. The
 // key must exist. Not together with WithLease or WithTTL.
@@ -93,9 +94,6 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Writ
 func (c *Client) put(ctx context.Context, key string, value []byte, o writeOptions) (*PutResult, error) {
 	s := Key(key)
 	if err := s.check(); err != nil {
-		return nil, err
-	}
-	if err := checkMillis("WithTTL", o.ttl); err != nil {
 		return nil, err
 	}
 	tokens, err := subject.Encode(s.key)
@@ -182,12 +180,16 @@ func (o writeOptions) header() nats.Header {
 	return h
 }
 
-// checkMillis refuses what the wire would have to round.
-func checkMillis(what string, d time.Duration) error {
-	if d%time.Millisecond != 0 {
-		return api.Errorf(api.KindBadRequest, "%s: %v is not in whole milliseconds", what, d)
+// wholeMillis rounds d to the milliseconds of the wire. It rounds away from zero, because 0 means no limit.
+func wholeMillis(d time.Duration) time.Duration {
+	rounded := d.Truncate(time.Millisecond)
+	switch {
+	case d > rounded && rounded <= math.MaxInt64-time.Millisecond:
+		return rounded + time.Millisecond
+	case d < 0:
+		return min(rounded, -time.Millisecond)
 	}
-	return nil
+	return rounded
 }
 
 func putResultOf(r *kvpb.PutResponse) *PutResult {

@@ -56,8 +56,9 @@ func TestLeases(t *testing.T) {
 	if _, err := c.GrantLease(deadline(t), time.Second, client.LeaseID(7)); !errors.Is(err, client.ErrLeaseExists) {
 		t.Fatalf("%v", err)
 	}
-	if _, err := c.GrantLease(deadline(t), time.Second+1); !errors.Is(err, client.ErrBadRequest) {
-		t.Fatalf("%v", err)
+	_, _ = c.GrantLease(deadline(t), time.Second+1) // only the request matters
+	if sent := grants.all(); reads(t, sent[len(sent)-1], &kvpb.LeaseGrantRequest{}).GetTtlMillis() != 1001 {
+		t.Fatal("a time to live is not rounded up")
 	}
 	if n, err := c.RevokeLease(deadline(t), 9); err != nil || n != 2 {
 		t.Fatalf("%d %v", n, err)
@@ -104,17 +105,6 @@ func TestTTL(t *testing.T) {
 	req := reads(t, txns.all()[0], &kvpb.TxnRequest{})
 	if req.GetSuccess()[0].GetPut().GetTtlMillis() != 1500 || req.GetCompare()[0].GetTarget() != kvpb.Compare_LOCK || req.GetCompare()[0].GetNumber() != 12 {
 		t.Fatalf("%v", req)
-	}
-	for _, err := range []error{
-		func() error { _, err := c.Put(deadline(t), "/beat", nil, client.WithTTL(1)); return err }(),
-		func() error {
-			_, err := c.Txn().Then(client.Put("/beat", nil, client.WithTTL(1))).Commit(deadline(t))
-			return err
-		}(),
-	} {
-		if !errors.Is(err, client.ErrBadRequest) {
-			t.Fatalf("%v", err)
-		}
 	}
 	f.commit(false, "/beat")
 	w := watch(t, f, client.Prefix("/"))
