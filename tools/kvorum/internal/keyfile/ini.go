@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"gopkg.in/ini.v1"
@@ -44,6 +46,8 @@ type iniValues struct {
 // and indented values, as in setup.cfg.
 func (p *parser) parseINI() error {
 	found := map[string]iniValues{}
+	sections := map[string]int{} // the line of each
+	empty := map[string]bool{}   // the sections without an entry
 	var keys []string
 	dir, lines := "", strings.Split(p.unixLines(), "\n")
 	for i := 0; i < len(lines); i++ {
@@ -54,6 +58,10 @@ func (p *parser) parseINI() error {
 			return p.errorf(i+1, "other files are not included: replace this line with their content, or remove it")
 		case section != nil:
 			dir = p.key("", section[1]) + "/"
+			if first, repeated := sections[dir]; repeated { // some programs merge such sections, but for systemd each is an object
+				return p.errorf(i+1, "the section [%.80s] repeats that of line %d: merge them, or store the file as one value with kvorum put KEY - < FILE", section[1], first)
+			}
+			sections[dir], empty[dir] = i+1, true
 		default:
 			name, value, n, err := iniEntry(lines[i:])
 			if err != nil {
@@ -68,8 +76,12 @@ func (p *parser) parseINI() error {
 				}
 			}
 			found[key] = iniValues{v.line, append(v.values, value)}
+			delete(empty, dir)
 			i += n - 1
 		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(empty)) {
+		p.noteLoss(absentNotice, strings.TrimSuffix(dir, "/"))
 	}
 	for _, key := range keys {
 		v := found[key]
@@ -124,6 +136,9 @@ func iniEntry(lines []string) (name, value string, n int, err error) {
 	err = cmp.Or(checkINIValue(strings.TrimSuffix(written, comment), value, comment, unclosed), checkContinuation(lines, n, comment))
 	if err != nil {
 		return "", "", 0, fmt.Errorf("%.80s: %w", name, err)
+	}
+	if continuesIndentedEntry(lines[0], lines[n:]) {
+		return "", "", 0, fmt.Errorf("%.80s: the line below may continue the value or be an entry: remove the indentation of this entry, or indent both alike", name)
 	}
 	more, count := indentedLines(lines[0], lines[n:])
 	if value != "" && !strings.Contains(value, "=") && iniAssignment.MatchString(more) { // otherwise it is a list of assignments
@@ -191,6 +206,17 @@ func continuedLine(lines []string) (text string, n int) {
 		}
 		out.WriteString(part)
 	}
+}
+
+// continuesIndentedEntry reports whether an indented entry is followed by a deeper line that assigns nothing. Python adds such a
+// line to the value, whereas here it would be a name.
+func continuesIndentedEntry(entry string, next []string) bool {
+	if !isIndented(entry) || len(next) == 0 {
+		return false
+	}
+	depth := func(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
+	text := strings.TrimSpace(next[0])
+	return depth(next[0]) > depth(entry) && text != "" && !isINIComment(text) && text[0] != '[' && !strings.Contains(text, "=")
 }
 
 // indentedLines returns the text that the following indented lines add to an entry's value, and the number of those lines. They

@@ -22,7 +22,7 @@ func readINI(t *testing.T, text string) map[string]string {
 func TestINI(t *testing.T) {
 	type table = map[string]string
 	for text, want := range map[string]table{
-		"; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c\r\n[DEFAULT]\r\ne =\r\n- = 1": {
+		"; c\r\ntop=1\r\n[DEFAULT]\r\ntop = a#b;c\r\ne =\r\n- = 1\r\n[a.b] ; see [c]\r\n\tvalid users = x\r\n\t\tidmap * : backend = tdb\r\nurl: http://a?b=c": {
 			"top": "1", "DEFAULT/top": "a#b;c", "a.b/valid users": "x", "a.b/idmap * : backend": "tdb", "a.b/url": "http://a?b=c", "DEFAULT/e": "", "DEFAULT/-": "1",
 		},
 		"fruit:model = x":                          {"fruit:model": "x"},
@@ -57,7 +57,6 @@ func TestINI(t *testing.T) {
 		"a =\n  x>=1\n# c\n\n  y ; c\n\n; d\nc = 1": {"a": "\nx>=1\n\ny ; c", "c": "1"},
 		"[s]\na=1\na=\na=2":                         {"s/a": `["1","","2"]`},
 		"[mysqld]\nskip-networking # default=off":   {"mysqld/skip-networking": "true"},
-		"[a]\n[b]\nc=1":                             {"b/c": "1"},
 		"include = /etc/a":                          {"include": "/etc/a"},
 	} {
 		t.Run(text, func(t *testing.T) { must.DeepEqual(t, readINI(t, text), want) })
@@ -66,6 +65,8 @@ func TestINI(t *testing.T) {
 
 func TestAmbiguousINIIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
+		"[Route]\nGateway=a\n[ Route ]\nType=b":    "f:3: the section [Route] repeats that of line 1",
+		"[s]\n  hosts = a\n    b":                  "f:2: hosts: the line below may continue the value",
 		"[db]\npassword = abc #123":                "f:2: password: # may begin a comment or belong to the value",
 		"opts:-Dx=y":                               "f:1: the name may end at the colon",
 		"base url: http://a?b=c":                   "f:1: the name may end at the colon",
@@ -144,4 +145,10 @@ func TestAcceptedINIAgreesWithPython(t *testing.T) {
 	for i, text := range accepted {
 		t.Run(text, func(t *testing.T) { must.DeepEqual(t, read[i], fromPython[i]) })
 	}
+}
+
+func TestEmptyINISectionIsNamed(t *testing.T) {
+	_, notices, err := parse(File{Name: "f", Format: INI, Data: []byte("[a]\n[b]\nc=1")})
+	must.OK(t, err)
+	must.DeepEqual(t, notices, []string{`f: no value, so no key: "a"`})
 }
