@@ -138,3 +138,18 @@ func TestRegisterWithRefusedLogin(t *testing.T) {
 	f.write(tree{"password": "second"})
 	f.await("the registration to return", func() bool { return strings.HasSuffix(supervising.Log(), "is registered\n") })
 }
+
+func TestCommandUnderALockInheritsTheConnection(t *testing.T) {
+	f := single(t)
+	f.write(tree{"password": "s3cret"})
+	f.run(0, "", "auth", "enable", "--password-file", "password")
+	under := func(script string, login ...string) string {
+		cmd := f.kvorum(append(login, "--server", f.URLs[0], "lock", "/l", "--", "sh", "-c", script)...)
+		cmd.Env = append(cmd.Env, "KVORUM_SERVER=")
+		return harness.Output(t, cmd)
+	}
+	under("cd / && kvorum put /done yes", "--user", "root", "--password-file", "password")
+	if env := under("env", "--user", "root:s3cret"); strings.Contains(env, "s3cret") || !strings.Contains(env, "KVORUM_SERVER="+f.URLs[0]) {
+		t.Error(env)
+	}
+}

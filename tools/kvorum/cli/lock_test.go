@@ -6,11 +6,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
 
@@ -198,4 +201,21 @@ func TestElect(t *testing.T) {
 	if code, _, stderr := l.run(t, on, "elect", "--ttl", shortTTL, "/l", "server 1"); code != 1 || !strings.Contains(stderr, "leadership lost") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
+}
+
+func TestListOfLocksBelowAPrefix(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	session := must.In(t).Get(e.cluster.Client().NewSession(t.Context(), client.SessionTTL(time.Hour)))
+	for _, name := range []string{"/pool", "/pool/a", "/pool/b/c"} {
+		must.In(t).Get(client.NewMutex(session, name).Lock(t.Context()))
+	}
+	must.In(t).Get(client.NewSemaphore(session, "/pool/s", 2).Lock(t.Context()))
+	var names []string
+	for line := range strings.Lines(e.expect("lock --list /pool/", 0)) {
+		names = append(names, strings.Join(strings.Fields(line)[:2], " "))
+	}
+	must.DeepEqual(t, names, []string{"NAME STATE", "/pool/a holds", "/pool/b/c holds", "NAME STATE", "/pool/s holds"})
+	must.Equal(t, strings.Count(e.expect("lock --list /pool", 0), "holds"), 1)
+	e.expect("lock --list /none/", 3, "nobody holds a lock below /none/")
 }

@@ -3,7 +3,10 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -114,4 +117,48 @@ func (l *login) applyEnvironment(server string) {
 	case !l.Hub.OnHub():
 		l.secretFile = os.Getenv(secretFileVariable)
 	}
+}
+
+// ConnectionVariables returns the environment variables with which a kvorum that this command starts reaches the same cluster, as
+// the same user. They have what the connection flags have given, except for secrets: a password, a token command, and a file
+// that can be read only once.
+func (s *Session) ConnectionVariables() (env []string) {
+	variables := map[string]string{}
+	for _, arg := range s.ConnectionArgs {
+		switch flag, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "="); flag {
+		case "token-command":
+		case "server":
+			variables[ServerVariable] = value
+		case "user":
+			variables[UserVariable] = value
+		case "context", "inbox-prefix", "subject-prefix":
+			variables[VariableOf(flag)] = value
+		default: // the command may change its working directory
+			path, err := filepath.Abs(value)
+			if info, missing := os.Stat(path); err == nil && missing == nil && info.Mode().IsRegular() {
+				variables[VariableOf(flag)] = path
+			}
+		}
+	}
+	if _, fromFile := s.Passwords.FromFile(); !fromFile || variables[VariableOf("password-file")] == "" {
+		delete(variables, UserVariable)
+	}
+	// Empty the inherited variables that would take precedence.
+	var overridden []string
+	logins := []string{UserVariable, credsVariable, nkeyFileVariable, tokenFileVariable, tokenCommandVariable, secretFileVariable}
+	if slices.ContainsFunc(append(logins, certFileVariable), func(name string) bool { return variables[name] != "" }) {
+		overridden = logins
+	}
+	if variables[VariableOf("context")] != "" {
+		overridden = append(overridden, ServerVariable)
+	}
+	for _, name := range overridden {
+		if variables[name] == "" && os.Getenv(name) != "" {
+			variables[name] = ""
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		env = append(env, name+"="+variables[name])
+	}
+	return env
 }

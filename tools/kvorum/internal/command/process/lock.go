@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -33,7 +34,7 @@ func LockCommand() *command.Command {
 	wait := fs.Duration("wait", 0, "how long to wait for the lock, also through outages; 0: without limit")
 	noWait := fs.Bool("no-wait", false, "give up at once if the lock is held")
 	limit := fs.Int("limit", 0, "use the semaphore NAME, which up to `N` commands hold at the same time")
-	list := fs.Bool("list", false, "print the holder and the waiters instead of running a command")
+	list := fs.Bool("list", false, "print the holder and the waiters instead of running a command; a NAME that ends with / is a prefix")
 	return &command.Command{
 		Name: "lock", Args: "NAME -- COMMAND [ARGUMENT...]", Summary: "run a command under a distributed lock", Least: 1, Most: 1 << 20, ProgramAt: 1, Flags: fs, Signals: true,
 		Example: "kvorum lock /locks/job -- ./job.sh\n" +
@@ -41,7 +42,8 @@ func LockCommand() *command.Command {
 			"kvorum lock --list /locks/job",
 		Details: "Waits for the lock NAME in a fair queue, runs the command, and releases the lock. The command gets the fencing\n" +
 			"token in KVORUM_FENCE, the lock's name in KVORUM_LOCK and its lease in KVORUM_LEASE. Writes with the condition\n" +
-			"{\"lock\":NAME,\"fence\":FENCE} are rejected once the lock is lost, however long they were delayed.\n\n" +
+			"{\"lock\":NAME,\"fence\":FENCE} are rejected once the lock is lost, however long they were delayed.\n" +
+			"A kvorum that the command starts inherits the cluster's address and the credential files, but no password.\n\n" +
 			"With --limit, the command gets no fencing token, but its key in KVORUM_LOCK_KEY and that key's create revision in\n" +
 			"KVORUM_SLOT_REVISION. A name is either a lock or a semaphore: while one is in use, the other is refused.\n\n" +
 			"If the lock cannot be renewed, or kvorum is terminated or killed, the command and its descendants get SIGTERM,\n" +
@@ -189,7 +191,8 @@ func holder(value []byte, lease int64) string {
 // runUnder runs a command while a lock is held. If the lock is lost or ctx ends, it stops the command, and waits for the command
 // and its descendants. The second context, typed, ends when the user interrupts the command, for example with Ctrl-C.
 func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *client.Session, ttl time.Duration, args []string) error {
-	j, err := startJob(s, supervisor.Start, args[1:], append(lock.variables(), fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))))
+	env := slices.Concat(s.ConnectionVariables(), lock.variables(), []string{fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))})
+	j, err := startJob(s, supervisor.Start, args[1:], env)
 	if err != nil {
 		return err
 	}
