@@ -24,7 +24,7 @@ type TransferPlan struct {
 
 	Sources       int      // the keys that Source selects, without the ephemeral ones
 	EphemeralKeys []string // sources that stay because they have a lease or TTL
-	KeysWithTTL   []string // those of EphemeralKeys that have no lease
+	Overrides     []string // those of EphemeralKeys for which MayBeOverride holds
 	// The plan must not be committed if EphemeralTargets or DifferentTargets is not empty.
 	EphemeralTargets []string // existing target keys that have a lease or TTL
 	DifferentTargets []string // existing target keys with another value than their source; empty with Force
@@ -68,7 +68,11 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 	// With Prune, a plan checks that no key was added to its prefix.
 	p := &TransferPlan{Prefix: t.Source, Options: Options{Prune: t.Prefix}, Revision: at.Revision}
 	for source, err := range c.ListAt(ctx, t.span(t.Source), at) {
-		if err == nil {
+		switch {
+		case err != nil:
+		case source.Ephemeral():
+			err = p.skip(ctx, c, source)
+		default:
 			err = t.add(p, &source, targets)
 		}
 		if err != nil {
@@ -78,15 +82,18 @@ func (t Transfer) Plan(ctx context.Context, c *client.Client) (*TransferPlan, er
 	return p, nil
 }
 
-// add records in the plan how one source key is transferred, or why it is not.
-func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[string]client.KeyValue) error {
-	if source.Ephemeral() {
-		p.EphemeralKeys = append(p.EphemeralKeys, source.Key)
-		if source.Lease == 0 {
-			p.KeysWithTTL = append(p.KeysWithTTL, source.Key)
-		}
-		return nil
+// skip records a source key with a lease or TTL.
+func (p *TransferPlan) skip(ctx context.Context, c *client.Client, source client.KeyValue) error {
+	p.EphemeralKeys = append(p.EphemeralKeys, source.Key)
+	override, err := MayBeOverride(ctx, c, source)
+	if override {
+		p.Overrides = append(p.Overrides, source.Key)
 	}
+	return err
+}
+
+// add records in the plan how one permanent source key is transferred, or why it is not.
+func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[string]client.KeyValue) error {
 	p.Sources++
 	name := t.Target + strings.TrimPrefix(source.Key, t.Source)
 	if len(name) > api.MaxKeyBytes {
@@ -111,4 +118,25 @@ func (t Transfer) add(p *TransferPlan, source *client.KeyValue, targets map[stri
 		p.DifferentTargets = append(p.DifferentTargets, name)
 	}
 	return nil
+}
+
+// MayBeOverride reports whether a key with a lease or TTL may be a setting that is overridden for a while, so that a copy without
+// it would be incomplete. That holds for every key with a TTL. A key with a lease belongs to a running program, unless its previous
+// or its first version had no lease. Versions that the store no longer has count as having one.
+func MayBeOverride(ctx context.Context, c *client.Client, kv client.KeyValue) (bool, error) {
+	if kv.Lease == 0 || kv.Version == 1 {
+		return kv.Lease == 0, nil
+	}
+	for _, revision := range []int64{kv.ModRevision - 1, kv.CreateRevision}[:min(kv.Version-1, 2)] {
+		for earlier, err := range c.ListAt(ctx, client.Key(kv.Key), client.Moment{Revision: revision}) {
+			switch {
+			case IsOutsideHistory(err):
+			case err != nil:
+				return false, err
+			case earlier.Lease == 0:
+				return true, nil
+			}
+		}
+	}
+	return false, nil
 }

@@ -54,3 +54,26 @@ func TestCopiesDoNotOmitAKeyWithATTL(t *testing.T) {
 	e.follow(cli.ExitError, "mv", "/a/", "/d/")
 	must.Equal(t, e.keys(), "/a/lock=held /a/pool=5 /b/host=h /c/host=h /d/host=h")
 }
+
+func TestCopiesDoNotOmitASettingThatALeaseOverrides(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	lease := " --lease " + strings.TrimSpace(e.expect("lease grant 1h", 0))
+	e.do("put /a/host h", "put /a/backend 1"+lease, "put /a/backend 2"+lease, "dump /a/", "put /a/pool 5")
+	for _, value := range []string{"50", "60"} {
+		e.do("put /a/pool " + value + lease)
+		e.expect("dump /a/", cli.ExitError, "would lack /a/pool,")
+		e.expect("cp /a/ /b/", cli.ExitError, "would lack /a/pool,")
+	}
+	e.follow(cli.ExitError, "dump", "/a/")
+}
+
+func TestUndoNamesItsRevision(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	e.do("put /a 1", "put /a 2")
+	for _, c := range [][2]string{{"undo 3", "undo of revision 3"}, {"undo 4 --note why", "why"}, {"undo 5 --note=", ""}} {
+		e.do(c[0])
+		must.Equal(t, must.In(t).Get(e.cluster.Client().Get(t.Context(), "/a")).Note, c[1])
+	}
+}

@@ -38,10 +38,9 @@ func (f *EphemeralFilter) Report(s *Session) {
 }
 
 // SkipEphemeralFlag defines --skip-ephemeral in fs, for a command that copies keys. Without that flag, the command must fail
-// instead of omitting a key with a TTL: it may be a setting that is overridden for a while. A key with a lease belongs to a
-// running program, and is omitted in any case.
+// instead of omitting a key that may be an overridden setting: see changeset.MayBeOverride.
 func SkipEphemeralFlag(fs *pflag.FlagSet) *bool {
-	return fs.Bool("skip-ephemeral", false, "leave out keys with a TTL, instead of failing")
+	return fs.Bool("skip-ephemeral", false, "leave out keys with a TTL, and settings that a lease overrides, instead of failing")
 }
 
 // NameKeys returns a phrase such as "/a and 2 more keys". keys must not be empty.

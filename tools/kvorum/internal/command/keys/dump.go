@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/admin/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
@@ -32,7 +33,7 @@ func DumpCommand() *command.Command {
 		Details: "All keys are read at one revision, and kvorum apply reads the result back unchanged. In DIR, files are replaced atomically\n" +
 			"and none is deleted. Exit code 3 if there are no keys.\n\n" +
 			"Keys with a lease, such as locks, are skipped, and in .env, those for protected variables such as PATH. A key with a\n" +
-			"TTL makes the command fail, unless you add --skip-ephemeral or --include-ephemeral.",
+			"TTL, or one that had no lease before, makes the command fail, unless you add --skip-ephemeral or --include-ephemeral.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			prefix, err := command.PrefixOf(args[0])
 			f, toDir := cmp.Or(keyfile.Format(*format), keyfile.JSON), len(args) == 2
@@ -57,13 +58,13 @@ func DumpCommand() *command.Command {
 			case *skip && ephemeral.Include:
 				return command.Usagef("--skip-ephemeral and --include-ephemeral are mutually exclusive")
 			}
-			entries, withTTL, err := readEntries(ctx, s, prefix, ephemeral)
+			entries, overrides, err := readEntries(ctx, s, prefix, ephemeral)
 			if err != nil {
 				return err
 			}
-			if len(withTTL) > 0 && !*skip {
-				return fmt.Errorf("nothing was written, because the dump would lack %s, with a TTL: add --include-ephemeral, or to leave out such keys, use %s",
-					command.NameKeys(withTTL), command.LineWithFlags(s, "dump", fs, args, "--skip-ephemeral"))
+			if len(overrides) > 0 && !*skip {
+				return fmt.Errorf("nothing was written, because the dump would lack %s, with a TTL or a lease in place of a permanent value: add --include-ephemeral, or to leave out such keys, use %s",
+					command.NameKeys(overrides), command.LineWithFlags(s, "dump", fs, args, "--skip-ephemeral"))
 			}
 			ephemeral.Report(s)
 			if len(entries) == 0 {
@@ -89,8 +90,8 @@ func DumpCommand() *command.Command {
 // dumpPageKeys bounds the keys of a page, which takes several times the memory of its entries while it is decoded.
 const dumpPageKeys = 8192
 
-// readEntries returns the keys under a prefix, and the names of those that it has left out because of their TTL.
-func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, withTTL []string, err error) {
+// readEntries returns the keys under a prefix, and the names of those that it has left out although they may be settings.
+func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, overrides []string, err error) {
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -101,11 +102,13 @@ func readEntries(ctx context.Context, s *command.Session, prefix string, ephemer
 		}
 		if !ephemeral.Skip(&kv) {
 			entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
-		} else if kv.Lease == 0 {
-			withTTL = append(withTTL, kv.Key)
+		} else if override, err := changeset.MayBeOverride(ctx, c, kv); err != nil {
+			return nil, nil, err
+		} else if override {
+			overrides = append(overrides, kv.Key)
 		}
 	}
-	return entries, withTTL, nil
+	return entries, overrides, nil
 }
 
 // asVariables renames entries to their variables, and leaves out the protected ones.

@@ -55,7 +55,7 @@ func transferCommand(name string) *command.Command {
 			"KEY matches nothing, if a target has another value and --force is not given, or if another client meanwhile\n" +
 			"changes a source or target.\n\n" +
 			"Keys with a lease or TTL are never copied or overwritten. A source with a lease, such as a lock, is named and\n" +
-			"skipped. A source with a TTL makes the command fail, unless you add --skip-ephemeral.\n\n" +
+			"skipped. A source with a TTL, or one that had no lease before, makes the command fail, unless you add --skip-ephemeral.\n\n" +
 			"History stays with the old name, and so do permissions, quotas and retention rules. A new key belongs to the\n" +
 			"bucket of its new name, and is deleted with that bucket only if the source was created through a bucket. It does\n" +
 			"not get the bucket's TTL.",
@@ -81,9 +81,9 @@ func transferCommand(name string) *command.Command {
 			if err != nil {
 				return err
 			}
-			if len(plan.KeysWithTTL) > 0 && plan.Sources > 0 && !*skip {
-				return fmt.Errorf("nothing was written, because the target would lack %s, with a TTL: to leave out such keys, use %s",
-					command.NameKeys(plan.KeysWithTTL), command.LineWithFlags(s, name, fs, args, "--skip-ephemeral"))
+			if len(plan.Overrides) > 0 && plan.Sources > 0 && !*skip {
+				return fmt.Errorf("nothing was written, because the target would lack %s, with a TTL or a lease in place of a permanent value: to leave out such keys, use %s",
+					command.NameKeys(plan.Overrides), command.LineWithFlags(s, name, fs, args, "--skip-ephemeral"))
 			}
 			if err := reportTransfer(ctx, s, t, plan); err != nil {
 				return err

@@ -31,7 +31,7 @@ func UndoCommand() *command.Command {
 			"Unlike revert, it keeps all later changes of other keys. If one of the keys was changed again later, nothing\n" +
 			"changes and the exit code is 3. To finish an interrupted run with --parts, repeat it and add --continue.\n\n" +
 			"kvorum log shows the revisions, and kvorum log -n 1 KEY the last change of a key. A command with --parts may have\n" +
-			"written several revisions: undo each of them.\n\n" +
+			"written several revisions: undo each of them. Without --note, the note of the undo names REVISION.\n\n" +
 			"PREFIX limits the undo to the keys below it, or to one key if it does not end with /. A user who may not read all\n" +
 			"keys must give it, because the revision may have changed other keys too. A compacted revision needs the versions\n" +
 			"that kvorum retain keeps, and a PREFIX that the rule covers.\n\n" +
@@ -56,6 +56,9 @@ func UndoCommand() *command.Command {
 				return err
 			}
 			r.Session = s
+			if !fs.Changed("note") {
+				ctx = client.WithNote(ctx, fmt.Sprint("undo of revision ", revision))
+			}
 			u := changeset.Undo{
 				Span: command.SpanOf(keys, *prefix), Revision: revision, Resume: *resume,
 				IncludeEphemeral: ephemeral.Include, Skipped: &ephemeral.Skipped, Warn: s.Warn,
