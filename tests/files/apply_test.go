@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -96,7 +97,10 @@ func TestDumpAndApply(t *testing.T) {
 }
 
 // beforeTxn is a proxy for the first node that calls do before it forwards the first transaction.
-func (f *fixture) beforeTxn(do func()) string {
+func (f *fixture) beforeTxn(do func()) string { return f.before("kv.txn", do) }
+
+// before is a proxy for the first node that calls do before it forwards the first request that contains text.
+func (f *fixture) before(text string, do func()) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	f.must(err)
 	f.t.Cleanup(func() { l.Close() })
@@ -113,7 +117,7 @@ func (f *fixture) beforeTxn(do func()) string {
 		for buf := make([]byte, 1<<16); ; {
 			n, err := in.Read(buf)
 			seen = append(seen, buf[:n]...)
-			if strings.Contains(string(seen), "kv.txn") {
+			if bytes.Contains(seen, []byte(text)) {
 				once()
 			}
 			out.Write(buf[:n])

@@ -62,10 +62,10 @@ func TestRevertSkipsEphemeralKeys(t *testing.T) {
 			f.must(err)
 		}
 
-		const diff = "- %[1]snow-leased old\n+ %[1]snow-leased new\n- %[1]snow-permanent old\n+ %[1]snow-permanent new\n- %[1]ssetting old\n+ %[1]ssetting new\n"
-		if out := f.run(0, "skipped 3 keys", "diff", then, "--key", prefix); out != fmt.Sprintf(diff, prefix) {
-			t.Errorf("diff:\n%s", out)
-		}
+		const diff = `\A- %[1]snow-leased old\n\+ %[1]snow-leased new\n~ %[1]snow-leased had no lease or TTL, and gets the lease \w+\n` +
+			`- %[1]snow-permanent old\n\+ %[1]snow-permanent new\n~ %[1]snow-permanent had the lease \w+, and gets no lease or TTL\n` +
+			`- %[1]ssetting old\n\+ %[1]ssetting new\n\z`
+		f.match(f.run(0, "skipped 3 keys", "diff", then, "--key", prefix), fmt.Sprintf(diff, prefix))
 		f.run(0, "skipped 3 keys", "revert", prefix, "--to", then)
 		f.equal(f.keys(prefix), tree{"setting": "old", "now-leased": "old", "now-permanent": "old", "beat": "new"})
 		f.run(0, "", "revert", prefix, "--to", then, "--include-ephemeral")

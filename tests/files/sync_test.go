@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func TestSync(t *testing.T) {
@@ -124,4 +126,14 @@ func TestTemplates(t *testing.T) {
 	f.run(0, "", "sync", "/t/", "--once", "--template", "good:out/b.conf")
 	want["b.conf"] = want["sub/a.conf"]
 	f.equal(f.files("out"), want)
+}
+
+func TestSyncOpensItsDirectoriesLater(t *testing.T) {
+	f := single(t)
+	f.put(tree{"/app/db/host": "a"})
+	f.run(0, "", "sync", "/app/", "conf", "--once")
+	f.run(0, "", "sync", "/app/", "conf", "--once", "--mode", "640")
+	for name, want := range map[string]os.FileMode{"conf": 0o750, "conf/db": 0o750, "conf/.kvorum-sync": 0o700} {
+		must.Equal(t, must.In(t).Get(os.Stat(f.path(name))).Mode().Perm(), want)
+	}
 }

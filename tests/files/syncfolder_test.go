@@ -18,7 +18,7 @@ func TestTemplateWritesSeveralFiles(t *testing.T) {
 	f.write(tree{"out/sites/c.conf": "edited"})
 	f.put(tree{"/w/sites/d/port": "83"}, "/w/sites/b/port", "/w/sites/c/port")
 	f.run(0, "1 written, 1 deleted", sync...)
-	want := tree{"main.conf": "include sites/*;", "sites/a.conf": "listen 80;\n", "sites/c.conf": "edited", "sites/d.conf": "listen 83;\n\n", "sites/theirs": "by hand"}
+	want := tree{"main.conf": "include sites/*;", "sites/a.conf": "listen 80;\n", "sites/c.conf": "edited", "sites/d.conf": "listen 83;\n", "sites/theirs": "by hand"}
 	f.equal(f.files("out"), want)
 	f.equal(tree{"checks": f.read("checks"), "reloads": f.read("reloads")},
 		tree{"checks": "a.conf b.conf c.conf theirs\na.conf c.conf d.conf theirs\n", "reloads": "\n\n"})

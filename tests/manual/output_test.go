@@ -24,7 +24,7 @@ var commonMasks = []mask{
 	newMask(`^ | $`, ""),
 	newMask(`^\n`, ""),
 	// Whether these notices appear depends on timing.
-	newMask(`^kvorum: (no response yet from|the cluster has no leader: waiting|(Warning|Degraded|Unavailable):|waiting for \S+ held by) .*\n`, ""),
+	newMask(`^kvorum: (no response yet from|the cluster has no leader: waiting|still waiting: \d+ of|(Warning|Degraded|Unavailable):|waiting for \S+ held by) .*\n`, ""),
 	newMask(`^kvorum: .*(not applied this change yet|watch fan-out).*\n`, ""),
 	newMask(`\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d| UTC)?)?`, "TIME"),
 	newMask(`\b[0-9a-f]{16,}\b`, "ID"),

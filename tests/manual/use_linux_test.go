@@ -59,7 +59,7 @@ func TestGuides(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{
 		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/retries",
-		"use/live-configuration", "use/keys", "use/semaphores",
+		"use/keys", "use/semaphores",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()
@@ -68,6 +68,15 @@ func TestGuides(t *testing.T) {
 	t.Run("locks", func(t *testing.T) { // its permissions need a secure cluster
 		develop(t, 1).open("docs/concepts/locks.md").follow("A lock is a queue", "Fencing")
 	})
+}
+
+func TestLiveConfiguration(t *testing.T) {
+	p := develop(t, 1).open("docs/use/live-configuration.md")
+	for p.blocks[0].heading != "5. Roll a change out" {
+		p.followNext(p.blocks[0].heading)
+	}
+	p.masks = []mask{newMask(`revision \d+`, "revision N")} // each report takes a revision
+	p.followRest()
 }
 
 // TestPromote also checks that a promotion can be undone after a compaction.

@@ -3,6 +3,7 @@
 package prefixrule
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -15,7 +16,7 @@ const separators = "/-_.:"
 // Error says why a prefix is refused. The caller adds how to use Suggestion, and how to have the prefix taken literally.
 type Error struct {
 	Reason string
-	// Suggestion is the prefix that was probably meant. It passes Check, or is empty if there is none.
+	// Suggestion is the prefix that was probably meant. It passes the check, or is empty if there is none.
 	Suggestion string
 }
 
@@ -24,20 +25,46 @@ func (e *Error) Error() string { return e.Reason }
 // Check returns an *Error unless the prefix contains a name, ends with a separator, and has no wildcard. An empty variable turns
 // "$APP/" into a prefix without a name, and /app also selects /apple.
 func Check(prefix string) error {
-	if meant, wildcard := userinput.BeforeWildcard(prefix); wildcard != "" {
-		refusal := &Error{Reason: fmt.Sprintf("%s is not a wildcard in the prefix %q", wildcard, prefix)}
-		if !strings.Contains(strings.TrimRight(prefix, "*>"), wildcard) { // otherwise meant selects more than the pattern
-			refusal.Suggestion = suggestion(meant)
-		}
-		return refusal
+	if err := checkWildcard(prefix, suggestion); err != nil {
+		return err
 	}
+	if err := CheckName(prefix); err != nil || endsWithSeparator(prefix) {
+		return err
+	}
+	return &Error{fmt.Sprintf("the prefix %q does not end with one of %s, so it also selects keys such as %q", prefix, separators, prefix+"2/x"), suggestion(prefix)}
+}
+
+// CheckHarmless is Check without the rule about the separator. It is for a change that takes nothing from the keys that it selects
+// by mistake, such as a retention rule.
+func CheckHarmless(prefix string) error {
+	return cmp.Or(checkWildcard(prefix, func(meant string) string {
+		if suggestion(meant) == "" {
+			return ""
+		}
+		return meant // with a separator added, it would miss the key of that name
+	}), CheckName(prefix))
+}
+
+// checkWildcard refuses a wildcard. suggest returns the Suggestion for the text before it.
+func checkWildcard(prefix string, suggest func(meant string) string) error {
+	meant, wildcard := userinput.BeforeWildcard(prefix)
+	if wildcard == "" {
+		return nil
+	}
+	refusal := &Error{Reason: fmt.Sprintf("%s is not a wildcard in the prefix %q", wildcard, prefix)}
+	if !strings.Contains(strings.TrimRight(prefix, "*>"), wildcard) { // otherwise meant selects more than the pattern
+		refusal.Suggestion = suggest(meant)
+	}
+	return refusal
+}
+
+// CheckName returns an *Error unless the prefix contains a name.
+func CheckName(prefix string) error {
 	switch {
 	case prefix == "":
 		return &Error{Reason: "the empty prefix selects all keys"}
 	case !hasName(prefix):
 		return &Error{Reason: fmt.Sprintf("the prefix %q contains no name, so it can select all keys", prefix)}
-	case !endsWithSeparator(prefix):
-		return &Error{fmt.Sprintf("the prefix %q does not end with one of %s, so it also selects keys such as %q", prefix, separators, prefix+"2/x"), suggestion(prefix)}
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func groups() []command.Group {
 	return []command.Group{
 		{Title: "Read and write keys", Commands: []*command.Command{command.Noted(keys.PutCommand()), keys.GetCommand(), command.Noted(keys.EditCommand()), command.Noted(keys.DelCommand()), command.Noted(keys.MoveCommand()), command.Noted(keys.CopyCommand()), keys.ListCommand(), keys.TTLCommand(), command.Noted(keys.IncrCommand()), command.Noted(keys.TxnCommand())}},
 		{Title: "Watch and undo changes", Commands: []*command.Command{keys.WatchCommand(), keys.WaitCommand(), keys.HistoryCommand(), keys.LogCommand(), keys.DiffCommand(), command.Noted(keys.UndoCommand()), command.Noted(keys.RevertCommand()), keys.RetainCommand()}},
-		{Title: "Manage configuration", Commands: []*command.Command{command.Noted(keys.ApplyCommand()), keys.DumpCommand(), process.SyncCommand(), process.ExecCommand()}},
+		{Title: "Manage configuration", Commands: []*command.Command{command.Noted(keys.ApplyCommand()), keys.DumpCommand(), process.SyncCommand(), process.ExecCommand(), process.RolloutCommand()}},
 		{Title: "Coordinate processes", Commands: []*command.Command{command.Noted(process.LeaseCommand()), command.Noted(process.LockCommand()), command.Noted(process.ElectCommand()), command.Noted(process.RegisterCommand())}},
 		{Title: "Operate a cluster", Commands: []*command.Command{admin.StatusCommand(), admin.TopCommand(), admin.ClientsCommand(), admin.DuCommand(), admin.MemberCommand(), admin.QuotaCommand(), admin.MoveLeaderCommand(), admin.CompactCommand(), admin.DefragCommand(), admin.NATSConfigCommand()}},
 		{Title: "Back up and migrate", Commands: []*command.Command{backup.SnapshotCommand(), backup.ImportCommand(), backup.ExportCommand()}},

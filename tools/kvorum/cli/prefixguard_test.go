@@ -37,7 +37,7 @@ func TestRefusalOfAPrefixCorrectsIt(t *testing.T) {
 
 	e.follow(cli.ExitUsage, "role", "grant", "r", "read", "/app/*", "--prefix")
 	e.follow(cli.ExitUsage, "quota", "set", "/app", "--bytes", "1MiB")
-	e.follow(cli.ExitUsage, "retain", "/app", "--versions", "3")
+	e.follow(cli.ExitUsage, "retain", "/app/*", "--versions", "3")
 	for _, line := range []string{"role show r", "quota list", "retain"} {
 		must.Equal(t, strings.Contains(e.expect(line, 0), "/app/ "), true)
 	}
@@ -66,9 +66,18 @@ func TestPrefixesThatNeedNoFlag(t *testing.T) {
 	e := newEditor(t)
 	file := must.TempFile(t, "a.json", `{"k": 1}`)
 	e.do("role add kvorum:backup", "role add r", "role grant --any-prefix --prefix r read /a", "role revoke --prefix r /a",
-		"quota set --any-prefix --keys 9 /a", "quota remove /a", "retain --any-prefix --versions 2 /a", "retain --remove /a",
+		"quota set --any-prefix --keys 9 /a", "quota remove /a", "retain --versions 2 /a", "retain --remove /a",
 		"apply "+file+" /", "apply --diff --prune "+file+" /", "apply --prune "+file+" /app", "put /tmp-1 v", "del --prefix /tmp-")
 	code, _, stderr := run(t, "", append([]string{"role", "grant", "kvorum:backup", "read", "", "--prefix"}, e.flags...)...)
 	must.Equal(t, stderr, "")
 	must.Equal(t, code, cli.ExitOK)
+}
+
+func TestRetainKeepsTheKeyThatItNames(t *testing.T) {
+	t.Parallel()
+	e := newEditor(t)
+	e.do("put /app/config first", "put /app/flags first", "retain /app/config --versions 3")
+	e.follow(cli.ExitUsage, "retain", "/app/flags*", "--versions", "3")
+	e.do("put /app/config second", "put /app/flags second", "put /other 1", "compact 6")
+	must.Equal(t, e.expect("get /app/config /app/flags --at 3", 0), "first\nfirst\n")
 }

@@ -67,7 +67,7 @@ var everyUse = []string{
 	"log </a/>", "log --prefix </a>", "diff <1> <2>", "revert --dry-run --to 2 </a/>", "revert --dry-run --to 2 --prefix </a>",
 	"undo --dry-run <2> </a/>", "mv --dry-run </a/> </c/>", "cp --dry-run </a/k> </c/k>",
 	"retain --versions 2 </a/>", "retain </a/>", "retain --remove </a/>", "retain --purge </a/>",
-	"apply <source> </b/>", "dump </a/> <out>", "sync --once </a/> <out>", "exec --restart </a/> -- <true>",
+	"apply <source> </b/>", "dump </a/> <out>", "sync --once </a/> <out>", "exec --restart </a/> -- <true>", "rollout </r/>",
 	"lease <grant> <1m>", "lease revoke <0000000000000007>", "lease keepalive <0000000000000007>", "lease info <0000000000000007>",
 	"lock </l> -- <true>", "lock --limit 2 </l> -- true", "lock --no-wait </l> -- true", "lock --list </l>", "elect </l>", "elect </l> v",
 	"register </r> v -- <true>", "status", "top", "clients <list>", "clients close <node-1:1>", "du </a/>",

@@ -20,7 +20,8 @@ var withoutRow = map[string][]string{
 		"kvorum user key", "kvorum cert init", "kvorum cert node", "kvorum cert gateway",
 		"kvorum cert user", "kvorum cert ensure", "kvorum cert renew", "kvorum cert revoke", "kvorum cert show",
 	},
-	"it starts servers, which the benchmark memory measures": {"kvorum dev"},
+	"it starts servers, which the benchmark memory measures":                              {"kvorum dev"},
+	"it waits for other servers; TestRolloutToAThousandServers runs it with many reports": {"kvorum rollout"},
 	"it needs several nodes; the benchmarks large and failover measure joins and changes of the leader": {
 		"kvorum move-leader", "kvorum member remove", "kvorum member promote", "kvorum member update",
 		"native move-leader", "native member-add", "native member-remove", "native member-promote", "native member-update",

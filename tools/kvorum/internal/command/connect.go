@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -37,6 +38,16 @@ func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.C
 		s.showProgress(c.Conn())
 	}
 	return c, explainLogin(err, s.Login.TLS.CA)
+}
+
+// WaitLimit is for a command that waits. It returns --timeout as the limit of the whole wait, and leaves single requests at most
+// their default timeout. given is false if the flag is not on the command line: a timeout from the environment applies to requests.
+func (s *Session) WaitLimit() (limit time.Duration, given bool) {
+	if !slices.ContainsFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg+"=", "--timeout=") }) {
+		return 0, false
+	}
+	limit, s.Timeout = s.Timeout, min(s.Timeout, client.DefaultTimeout)
+	return limit, true
 }
 
 // Await connects, and then calls the function first. It retries both steps while the cluster is unavailable, so a command can

@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/pflag"
@@ -33,8 +34,17 @@ func NewPrefixGuard(command string, fs *pflag.FlagSet) *PrefixGuard {
 
 // Check returns a usage error with the corrected command line if the prefix args[i] is refused.
 func (g *PrefixGuard) Check(s *Session, args []string, i int) error {
+	return g.check(s, args, i, prefixrule.Check)
+}
+
+// CheckHarmless is like Check, with the rules of prefixrule.CheckHarmless.
+func (g *PrefixGuard) CheckHarmless(s *Session, args []string, i int) error {
+	return g.check(s, args, i, prefixrule.CheckHarmless)
+}
+
+func (g *PrefixGuard) check(s *Session, args []string, i int, rule func(prefix string) error) error {
 	var refusal *prefixrule.Error
-	if g.Any || !errors.As(prefixrule.Check(args[i]), &refusal) {
+	if g.Any || !errors.As(rule(args[i]), &refusal) {
 		return nil
 	}
 	if _, wildcard := userinput.BeforeWildcard(args[i]); wildcard != "" && refusal.Suggestion == "" {
@@ -45,7 +55,11 @@ func (g *PrefixGuard) Check(s *Session, args []string, i int) error {
 	}
 	corrected := slices.Clone(args)
 	corrected[i] = refusal.Suggestion
-	return Usagef("%s: add %s if that is intended, or use %s", refusal.Reason, AnyPrefixFlag, LineWithFlags(s, g.command, g.flags, corrected))
+	omitted := ""
+	if refusal.Suggestion == args[i]+"/" {
+		omitted = fmt.Sprintf(", for the keys below %s without that key itself,", KeyText(args[i]))
+	}
+	return Usagef("%s: add %s if that is intended, or%s use %s", refusal.Reason, AnyPrefixFlag, omitted, LineWithFlags(s, g.command, g.flags, corrected))
 }
 
 // Refuse returns the usage error for arguments that are accepted only with --any-prefix.
@@ -59,4 +73,26 @@ func GuardedKeyArgs(key string, prefix bool) []string {
 		return append([]string{AnyPrefixFlag}, KeyArgs(key, prefix)...)
 	}
 	return KeyArgs(key, prefix)
+}
+
+// NameGuard refuses a prefix without a name, for a command that hands all keys below it to a program or a directory.
+type NameGuard struct{ any bool }
+
+// NewNameGuard defines --any-prefix in fs.
+func NewNameGuard(fs *pflag.FlagSet) *NameGuard {
+	g := &NameGuard{}
+	fs.BoolVar(&g.any, "any-prefix", false, "accept a prefix without a name, such as /")
+	return g
+}
+
+// PrefixOf is like the function PrefixOf, and also returns a usage error if the prefix is refused.
+func (g *NameGuard) PrefixOf(arg string) (string, error) {
+	prefix, err := PrefixOf(arg)
+	if err != nil || g.any {
+		return prefix, err
+	}
+	if err := prefixrule.CheckName(prefix); err != nil {
+		return "", Usagef("%v: is a variable empty? If it is intended, add %s", err, AnyPrefixFlag)
+	}
+	return prefix, nil
 }

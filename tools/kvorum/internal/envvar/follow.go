@@ -12,10 +12,17 @@ import (
 // The pause after an error doubles from firstPause to longestPause.
 const firstPause, longestPause = 500 * time.Millisecond, 8 * time.Second
 
+// Update is the variables of a set of keys, or the reason why the keys cannot be variables.
+type Update struct {
+	Keys      keyset.Set
+	Variables []string
+	Err       error
+}
+
 // Follow sends the variables to updates after each change below the prefixes, until ctx ends. updates must have a buffer of one,
 // so that a slow receiver gets only the newest variables. If the keys cannot be turned into variables, Follow logs that and sends
-// nothing. After any other error, such as a revoked permission, it starts over with a new connection.
-func (e *Environment) Follow(ctx context.Context, connect func(context.Context) (*client.Client, error), updates chan []string) {
+// the error. After any other error, such as a revoked permission, it starts over with a new connection.
+func (e *Environment) Follow(ctx context.Context, connect func(context.Context) (*client.Client, error), updates chan Update) {
 	retry, failure := wait.Backoff{First: firstPause, Max: longestPause}, ""
 	for {
 		c, err := connect(ctx)
@@ -60,15 +67,14 @@ func (e *Environment) watch(ctx context.Context, c *client.Client, changed func(
 	}
 }
 
-func (e *Environment) publish(keys keyset.Set, updates chan []string) {
+func (e *Environment) publish(keys keyset.Set, updates chan Update) {
 	env, err := e.Of(keys)
 	if err != nil {
 		e.Logf("revision %d: the command is not restarted: %v", keys.Revision(), err)
-		return
 	}
 	select {
 	case <-updates:
 	default:
 	}
-	updates <- env
+	updates <- Update{Keys: keys, Variables: env, Err: err}
 }

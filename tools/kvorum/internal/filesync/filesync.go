@@ -23,8 +23,9 @@ import (
 
 // Config says what is synchronised.
 type Config struct {
-	Prefix, Dir   string
+	Prefix, Dir   string     // Prefix may be empty if there are templates
 	Others        []string   // further prefixes that templates read
+	Keys          []string   // single keys that templates read
 	Templates     []Template // if empty, there is one file for each key
 	Attributes    keydir.Attributes
 	Check, Reload hook.Command
@@ -33,7 +34,12 @@ type Config struct {
 }
 
 // Prefixes returns all prefixes that are read.
-func (c Config) Prefixes() []string { return append([]string{c.Prefix}, c.Others...) }
+func (c Config) Prefixes() []string {
+	if c.Prefix == "" {
+		return c.Others
+	}
+	return append([]string{c.Prefix}, c.Others...)
+}
 
 // Template is a template with the name of its output below the directory.
 type Template struct {
@@ -119,6 +125,11 @@ func (s *Syncer) update(ctx context.Context, next keyset.Set) error {
 			return errors.Join(err, s.dir.discard())
 		}
 		if err := s.dir.install(); err != nil {
+			return err
+		}
+	}
+	if s.installed == nil { // files is complete
+		if err := s.Attributes.OpenUp(s.dir.root, writtenNames(files)); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,15 @@ type file struct {
 	permanent bool // kvorum sync never deletes this file
 }
 
+func writtenNames(files []file) (names []string) {
+	for _, f := range files {
+		if !f.delete {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
 // plan is a commit that was checked against the directory.
 type plan struct {
 	commit

@@ -71,11 +71,25 @@ func (c Command) Run(ctx context.Context, env ...string) error {
 	case err == nil:
 		err = missing
 	}
-	if text := tail(captured); len(text) > 0 {
-		return fmt.Errorf("%s failed: %w: %q", c.Name, err, text)
-	}
-	return fmt.Errorf("%s failed: %w", c.Name, err)
+	return &Error{Name: c.Name, ExitCode: code, cause: err, output: tail(captured)}
 }
+
+// Error is the failure of a Command.
+type Error struct {
+	Name     string // of the Command
+	ExitCode int    // 0 if the command has not exited by itself
+	cause    error
+	output   []byte
+}
+
+func (e *Error) Error() string {
+	if len(e.output) > 0 {
+		return fmt.Sprintf("%s failed: %v: %q", e.Name, e.cause, e.output)
+	}
+	return fmt.Sprintf("%s failed: %v", e.Name, e.cause)
+}
+
+func (e *Error) Unwrap() error { return e.cause }
 
 // capture creates the file for the output. It is not a pipe, because the command may leave a
 // process behind that keeps writing to it.

@@ -25,7 +25,42 @@ func (a Attributes) MkdirAll(root *os.Root, name string) error {
 	return nil
 }
 
-// setOnDirectory sets the mode and owner of a new directory. As for files, the umask does not apply to an explicit mode.
+// OpenUp lets the readers of files reach them, if the attributes are explicit. It sets those, as MkdirAll does, on the existing
+// directories on the way to the files, and on root itself if that holds nothing else. It leaves alone a directory that everybody
+// may already read, or that this user may not change.
+func (a Attributes) OpenUp(root *os.Root, files []string) error {
+	if a.Mode == nil && a.UID == nil && a.GID == nil {
+		return nil
+	}
+	dirs, isFile := map[string]bool{}, map[string]bool{}
+	for _, file := range files {
+		isFile[file] = true
+		for dir := range Parents(file) {
+			dirs[dir] = true
+		}
+	}
+	foreign := Walk(root, ".", func(name string, _ fs.DirEntry) error {
+		if isFile[name] || dirs[name] || name == "." || strings.HasPrefix(name, StateName) {
+			return nil
+		}
+		return fs.ErrExist
+	})
+	if foreign == nil {
+		dirs["."] = true
+	}
+	for dir := range dirs {
+		info, err := root.Lstat(dir)
+		if err == nil && info.IsDir() && info.Mode()&0o005 != 0o005 {
+			err = a.setOnDirectory(root, dir)
+		}
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("set the mode and owner of a directory: %w", err)
+		}
+	}
+	return nil
+}
+
+// setOnDirectory sets the mode and owner of a directory. As for files, the umask does not apply to an explicit mode.
 func (a Attributes) setOnDirectory(root *os.Root, dir string) error {
 	if readers := or(a.Mode, 0) & 0o044; readers != 0 {
 		info, err := root.Lstat(dir)

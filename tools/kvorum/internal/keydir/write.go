@@ -34,8 +34,10 @@ func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 		}
 		existing[i] = info
 	}
+	names := make([]string, len(entries))
 	changed := map[string]bool{} // the directories to sync, including all parents, which may be new
 	for i, e := range entries {
+		names[i] = e.Key
 		if Holds(root, e.Key, existing[i], e.Value) && a.Match(existing[i]) {
 			continue
 		}
@@ -51,7 +53,7 @@ func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 			return err
 		}
 	}
-	return nil
+	return a.OpenUp(root, names)
 }
 
 // checkNames fails if an entry cannot be a file. The entries must be sorted.

@@ -1,5 +1,5 @@
-// Package keyset reads and follows the keys of several prefixes at one revision. It reads no
-// key between the prefixes, so it needs permission only for them.
+// Package keyset reads and follows several prefixes and single keys at one revision. It reads no
+// key between them, so it needs permission only for them.
 package keyset
 
 import (
@@ -15,58 +15,93 @@ import (
 // Set is an immutable set of keys at one revision. For a single prefix, it is a *client.Snapshot.
 type Set interface {
 	Revision() int64
+	// ClusterUID identifies the store that the revision belongs to. It is empty if that is unknown.
+	ClusterUID() string
+	Len() int
 	Get(key string) (client.KeyValue, bool)
 	// List iterates in order over the keys that begin with prefix.
 	List(prefix string) iter.Seq[client.KeyValue]
 }
 
-// Read reads the keys of the prefixes at the newest revision.
-func Read(ctx context.Context, c *client.Client, prefixes []string) (Set, error) {
-	prefixes = disjoint(prefixes)
-	if len(prefixes) == 0 {
-		return New(0, nil), nil
-	}
-	ctx = client.OneStore(ctx)
-	first, err := c.Snapshot(ctx, client.Prefix(prefixes[0]))
-	if err != nil {
-		return nil, err
-	} else if len(prefixes) == 1 {
-		return first, nil
-	}
-	kvs := slices.Collect(first.List(""))
-	for _, prefix := range prefixes[1:] {
-		for kv, err := range c.List(ctx, client.Prefix(prefix), client.AtRevision(first.Revision())) {
-			if err != nil {
-				return nil, err
-			}
-			kvs = append(kvs, kv)
-		}
-	}
-	return New(first.Revision(), kvs), nil
+// Span is a prefix or a single key.
+type Span struct {
+	Key    string
+	Prefix bool
 }
 
-// disjoint sorts prefixes, and drops those that another one includes.
-func disjoint(prefixes []string) (kept []string) {
-	for _, p := range slices.Sorted(slices.Values(prefixes)) {
-		if len(kept) == 0 || !strings.HasPrefix(p, kept[len(kept)-1]) {
-			kept = append(kept, p)
+// Contains reports whether the span selects key.
+func (s Span) Contains(key string) bool {
+	return key == s.Key || (s.Prefix && strings.HasPrefix(key, s.Key))
+}
+
+// Client returns the span as the client takes it.
+func (s Span) Client() client.Span {
+	if s.Prefix {
+		return client.Prefix(s.Key)
+	}
+	return client.Key(s.Key)
+}
+
+// Spans sorts prefixes and keys, and drops those that another one includes.
+func Spans(prefixes, keys []string) (kept []Span) {
+	var all []Span
+	for i, key := range slices.Concat(prefixes, keys) {
+		all = append(all, Span{Key: key, Prefix: i < len(prefixes)})
+	}
+	slices.SortStableFunc(all, func(a, b Span) int { return strings.Compare(a.Key, b.Key) }) // a prefix stays before the same key
+	for _, s := range all {
+		if len(kept) == 0 || !kept[len(kept)-1].Contains(s.Key) {
+			kept = append(kept, s)
 		}
 	}
 	return kept
 }
 
+// Read reads the prefixes and the single keys at the newest revision.
+func Read(ctx context.Context, c *client.Client, prefixes []string, keys ...string) (Set, error) {
+	return read(ctx, c, Spans(prefixes, keys))
+}
+
+func read(ctx context.Context, c *client.Client, spans []Span) (Set, error) {
+	if len(spans) == 0 {
+		return New(0, nil), nil
+	}
+	ctx = client.OneStore(ctx)
+	first, err := c.Snapshot(ctx, spans[0].Client())
+	if err != nil {
+		return nil, err
+	} else if len(spans) == 1 {
+		return first, nil
+	}
+	set := &sorted{revision: first.Revision(), clusterUID: first.ClusterUID(), kvs: slices.Collect(first.List(""))}
+	for _, span := range spans[1:] {
+		for kv, err := range c.List(ctx, span.Client(), client.AtRevision(first.Revision())) {
+			if err != nil {
+				return nil, err
+			}
+			set.kvs = append(set.kvs, kv)
+		}
+	}
+	return set, nil
+}
+
 type sorted struct {
-	revision int64
-	kvs      []client.KeyValue
+	revision   int64
+	clusterUID string
+	kvs        []client.KeyValue
 }
 
 // New returns a Set that takes ownership of kvs. If several elements have the same key, it keeps the first.
 func New(revision int64, kvs []client.KeyValue) Set {
 	slices.SortStableFunc(kvs, func(a, b client.KeyValue) int { return strings.Compare(a.Key, b.Key) })
-	return &sorted{revision, slices.CompactFunc(kvs, func(a, b client.KeyValue) bool { return a.Key == b.Key })}
+	return &sorted{revision: revision, kvs: slices.CompactFunc(kvs, func(a, b client.KeyValue) bool { return a.Key == b.Key })}
 }
 
 func (s *sorted) Revision() int64 { return s.revision }
+
+func (s *sorted) ClusterUID() string { return s.clusterUID }
+
+func (s *sorted) Len() int { return len(s.kvs) }
 
 func (s *sorted) search(key string) (int, bool) {
 	return slices.BinarySearchFunc(s.kvs, key, func(kv client.KeyValue, key string) int { return strings.Compare(kv.Key, key) })

@@ -41,8 +41,9 @@ func TestSet(t *testing.T) {
 	}
 }
 
-func TestDisjoint(t *testing.T) {
-	if got := fmt.Sprint(disjoint([]string{"/b/x", "/a/", "/b", "/a-b/", "/a/c/", "/b"})); got != "[/a-b/ /a/ /b]" {
+func TestSpans(t *testing.T) {
+	spans := Spans([]string{"/b/x", "/a/", "/b", "/a-b/", "/a/c/", "/b"}, []string{"/c", "/b", "/a/k", "/c", "/c2", "/a"})
+	if got := fmt.Sprint(spans); got != "[{/a false} {/a-b/ true} {/a/ true} {/b true} {/c false} {/c2 false}]" {
 		t.Error(got)
 	}
 }

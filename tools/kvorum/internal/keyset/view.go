@@ -6,26 +6,26 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// View follows several prefixes. It is not safe for concurrent use.
+// View follows several prefixes and single keys. It is not safe for concurrent use.
 type View struct {
-	client   *client.Client
-	prefixes []string
-	views    []*client.View     // one for each prefix
-	seen     []*client.Snapshot // the snapshot of each view at the last call of Keys or Wait
+	client *client.Client
+	spans  []Span
+	views  []*client.View     // one for each span
+	seen   []*client.Snapshot // the snapshot of each view at the last call of Keys or Wait
 }
 
-// Follow watches the prefixes until ctx ends. It logs when a watch fails, and when it resumes.
-func Follow(ctx context.Context, c *client.Client, prefixes []string, logf func(format string, args ...any)) (*View, error) {
-	v := &View{client: c, prefixes: disjoint(prefixes)}
-	for _, prefix := range v.prefixes {
+// Follow watches the prefixes and the single keys until ctx ends. It logs when a watch fails, and when it resumes.
+func Follow(ctx context.Context, c *client.Client, prefixes []string, logf func(format string, args ...any), keys ...string) (*View, error) {
+	v := &View{client: c, spans: Spans(prefixes, keys)}
+	for _, span := range v.spans {
 		var logged string
-		view, err := c.View(ctx, client.Prefix(prefix), client.OnViewError(func(err error) {
+		view, err := c.View(ctx, span.Client(), client.OnViewError(func(err error) {
 			if err == nil {
 				logged = ""
-				logf("resumed watching %s", prefix)
+				logf("resumed watching %s", span.Key)
 			} else if err.Error() != logged {
 				logged = err.Error()
-				logf("cannot watch %s, retrying: %v", prefix, err)
+				logf("cannot watch %s, retrying: %v", span.Key, err)
 			}
 		}))
 		if err != nil {
@@ -52,7 +52,7 @@ func (v *View) Keys(ctx context.Context) (Set, error) {
 	if len(v.views) == 1 {
 		return v.seen[0], nil
 	}
-	return Read(ctx, v.client, v.prefixes)
+	return read(ctx, v.client, v.spans)
 }
 
 func (v *View) look() {

@@ -1,4 +1,4 @@
-// Package register keeps a key in the store, on a lease, while a health check passes.
+// Package register keeps a key in the store on a lease, such as the address of a service while its health check passes.
 package register
 
 import (
@@ -17,7 +17,8 @@ import (
 // revokeTimeout bounds the revocation of the lease. If that fails, the lease expires by itself.
 const revokeTimeout = 3 * time.Second
 
-var errTaken = errors.New("another client has overwritten the key; it is registered again once that value is deleted")
+// ErrTaken means that the key has another client's value, which was written after this registration's.
+var ErrTaken = errors.New("another client has overwritten the key; it is registered again once that value is deleted")
 
 // Config is a registration.
 type Config struct {
@@ -30,13 +31,15 @@ type Config struct {
 	LoginTimeout time.Duration
 }
 
-type registration struct {
-	Config
+// Registration is a key on a lease of its own. It is not safe for concurrent use.
+type Registration struct {
+	Key string
+	TTL time.Duration
+
 	client  *client.Client
 	session *client.Session
-	lease   int64  // the lease that the key had when it was last seen; 0 before the first registration
-	written int64  // the key's mod revision at that time
-	state   string // the state that was logged last
+	lease   int64 // the lease that the key had when it was last seen; 0 before the first registration
+	written int64 // the key's mod revision at that time
 }
 
 // Keep checks and repairs the registered key at every interval until ctx ends, and then removes the key. The first registration
@@ -46,47 +49,49 @@ type registration struct {
 //
 // Keep fails only if the first registration is refused, or after LoginTimeout. It logs all other errors and retries.
 func Keep(ctx context.Context, c *client.Client, config Config) error {
-	r := &registration{Config: config, client: c}
-	defer r.release(ctx)
+	r := &Registration{Key: config.Key, TTL: config.TTL}
+	defer r.Release(ctx)
+	var logged string
+	enter := func(state, message string) {
+		if state != logged {
+			logged = state
+			config.Logf("%q %s", r.Key, message)
+		}
+	}
 	for accepted := time.Now(); ; {
 		var err error
-		unhealthy := r.Check.Run(ctx)
+		unhealthy := config.Check.Run(ctx)
 		if unhealthy != nil {
-			r.release(ctx)
+			r.Release(ctx)
 		} else {
-			err = r.ensure(ctx)
+			err = r.Ensure(ctx, c, config.Value)
 		}
 		if !errors.Is(err, client.ErrUnauthenticated) {
 			accepted = time.Now()
-		} else if r.LoginTimeout > 0 && time.Since(accepted) > r.LoginTimeout {
+		} else if config.LoginTimeout > 0 && time.Since(accepted) > config.LoginTimeout {
 			return err
 		}
 		switch kind := api.KindOf(err); {
 		case ctx.Err() != nil:
 			return nil
 		case unhealthy != nil:
-			r.enter("unhealthy", fmt.Sprintf("is not registered: %v", unhealthy))
+			enter("unhealthy", fmt.Sprintf("is not registered: %v", unhealthy))
 		case err == nil:
-			r.enter("registered", "is registered")
+			enter("registered", "is registered")
 		case r.lease == 0 && !kind.Retryable() && kind != api.KindLeaseNotFound && kind != api.KindCompareFailed:
 			return err
 		default:
-			r.enter("failing "+string(kind), fmt.Sprintf("cannot be registered: %v", err))
+			enter("failing "+string(kind), fmt.Sprintf("cannot be registered: %v", err))
 		}
-		if !wait.Sleep(ctx, r.Interval) {
+		if !wait.Sleep(ctx, config.Interval) {
 			return nil
 		}
 	}
 }
 
-func (r *registration) enter(state, message string) {
-	if state != r.state {
-		r.state = state
-		r.Logf("%q %s", r.Key, message)
-	}
-}
-
-func (r *registration) ensure(ctx context.Context) (err error) {
+// Ensure makes the key have a value, with the rules of Keep. The lease is renewed until Release. c may differ from call to call.
+func (r *Registration) Ensure(ctx context.Context, c *client.Client, value []byte) (err error) {
+	r.client = c
 	if r.session == nil || r.session.Err() != nil { // a lost session is simply replaced, and its lease expires
 		if r.session, err = r.client.NewSession(ctx, client.SessionTTL(r.TTL)); err != nil {
 			return err
@@ -98,23 +103,23 @@ func (r *registration) ensure(ctx context.Context) (err error) {
 	case errors.Is(err, client.ErrNotFound):
 	case err != nil:
 		return err
-	case kv.Lease == lease && bytes.Equal(kv.Value, r.Value):
+	case kv.Lease == lease && bytes.Equal(kv.Value, value):
 		r.lease, r.written = lease, kv.ModRevision
 		return nil
 	case r.lease != 0 && kv.ModRevision > r.written && kv.Lease != r.lease && kv.Lease != lease:
-		return errTaken
+		return ErrTaken
 	}
-	res, err := r.client.Put(ctx, r.Key, r.Value, client.WithLease(lease), client.IfRevision(kv.ModRevision))
+	res, err := r.client.Put(ctx, r.Key, value, client.WithLease(lease), client.IfRevision(kv.ModRevision))
 	if err == nil {
 		r.lease, r.written = lease, res.Revision
 	} else if errors.Is(err, client.ErrLeaseNotFound) {
-		r.release(ctx)
+		r.Release(ctx)
 	}
 	return err
 }
 
-// release removes the key, unless somebody else has overwritten it.
-func (r *registration) release(ctx context.Context) {
+// Release removes the key, unless somebody else has overwritten it.
+func (r *Registration) Release(ctx context.Context) {
 	if r.session == nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"text/template/parse"
 
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
@@ -43,7 +44,7 @@ func (t *Template) startFile(name string) (string, error) {
 }
 
 // RenderFiles renders a template in which each call of the function file begins another file. The line break after that call is
-// left out. The names are not checked.
+// left out, and so is the template's finalBreak. The names are not checked.
 func (t *Template) RenderFiles(s keyset.Set) ([]File, error) {
 	f := &folder{}
 	t.keys.set, t.folder = s, f
@@ -51,7 +52,7 @@ func (t *Template) RenderFiles(s keyset.Set) ([]File, error) {
 	if err := t.parsed.Execute(f, nil); err != nil {
 		return nil, err
 	}
-	rest := f.data.Bytes()
+	rest := bytes.TrimSuffix(f.data.Bytes(), t.finalBreak())
 	for i, offset := range slices.Backward(f.offsets) {
 		data, cut := bytes.CutPrefix(rest[offset:], []byte("\n"))
 		if !cut {
@@ -63,4 +64,47 @@ func (t *Template) RenderFiles(s keyset.Set) ([]File, error) {
 		return nil, fmt.Errorf(`%s has text outside a file: begin each file with {{file "NAME"}}, or remove the final / of DEST`, t.parsed.Name())
 	}
 	return f.files, nil
+}
+
+// finalBreak returns the line break that ends the template, if it follows the {{end}} of a block that begins files. It would
+// otherwise go into whichever file comes last.
+func (t *Template) finalBreak() []byte {
+	if t.parsed.Tree == nil || len(t.parsed.Root.Nodes) < 2 {
+		return nil
+	}
+	last := t.parsed.Root.Nodes[len(t.parsed.Root.Nodes)-2:]
+	text, isText := last[1].(*parse.TextNode)
+	if _, isBlock := branchOf(last[0]); !isBlock || !isText || !mayBeginFile(last[0]) {
+		return nil
+	}
+	if lineBreak := string(text.Text); lineBreak != "\n" && lineBreak != "\r\n" {
+		return nil
+	}
+	return text.Text
+}
+
+func branchOf(n parse.Node) (*parse.BranchNode, bool) {
+	switch n := n.(type) {
+	case *parse.IfNode:
+		return &n.BranchNode, true
+	case *parse.RangeNode:
+		return &n.BranchNode, true
+	case *parse.WithNode:
+		return &n.BranchNode, true
+	}
+	return nil, false
+}
+
+// mayBeginFile reports whether a node contains a call of the function file, or of another template.
+func mayBeginFile(n parse.Node) bool {
+	switch n := n.(type) {
+	case *parse.ListNode:
+		return n != nil && slices.ContainsFunc(n.Nodes, mayBeginFile)
+	case *parse.ActionNode:
+		return slices.ContainsFunc(n.Pipe.Cmds, func(c *parse.CommandNode) bool { return c.Args[0].String() == "file" })
+	case *parse.TemplateNode:
+		return true
+	}
+	b, isBlock := branchOf(n)
+	return isBlock && (mayBeginFile(b.List) || mayBeginFile(b.ElseList))
 }

@@ -2,16 +2,23 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/template"
 
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
+// Scope says which keys a template may read.
+type Scope struct {
+	Base           string // the prefix of relative keys; "" if there is none
+	Prefixes, Keys []string
+}
+
 // keys implements the template functions that read keys.
 type keys struct {
-	prefixes []string // the prefixes that a template may read; relative keys are below the first prefix
-	set      keyset.Set
+	Scope
+	set keyset.Set
 }
 
 // entry is an element of list or match. Key is relative to the listed directory.
@@ -21,22 +28,33 @@ func (k *keys) functions() template.FuncMap {
 	return template.FuncMap{"get": k.get, "lookup": k.lookup, "exists": k.exists, "list": k.list, "dirs": k.dirs, "match": k.match}
 }
 
-// resolve returns the full key for a template's argument. A relative key is below the first prefix. A key that begins with a
-// slash must be below one of the prefixes.
+// resolve returns the full key for a template's argument, which is one of the single keys, or is resolved like a directory.
 func (k *keys) resolve(key string) (string, error) {
-	if !strings.HasPrefix(key, "/") {
-		return k.prefixes[0] + key, nil
+	if slices.Contains(k.Keys, key) {
+		return key, nil
 	}
-	for _, prefix := range k.prefixes {
-		if strings.HasPrefix(key+"/", prefix) {
-			return key, nil
+	return k.belowPrefix(key)
+}
+
+// belowPrefix returns the full name of a key or directory. A relative name is below k.Base. A name that begins with a slash must be
+// below one of the prefixes.
+func (k *keys) belowPrefix(name string) (string, error) {
+	if !strings.HasPrefix(name, "/") && k.Base != "" {
+		return k.Base + name, nil
+	}
+	for _, prefix := range k.Prefixes {
+		if strings.HasPrefix(name+"/", prefix) {
+			return name, nil
 		}
 	}
-	return "", fmt.Errorf("%q is not below the prefix %q (--prefix adds others)", key, k.prefixes[0])
+	if k.Base == "" {
+		return "", fmt.Errorf("%q is not among the keys that are read (--key and --prefix add others)", name)
+	}
+	return "", fmt.Errorf("%q is not below the prefix %q (--prefix adds others)", name, k.Base)
 }
 
 func (k *keys) resolveDir(dir string) (string, error) {
-	dir, err := k.resolve(dir)
+	dir, err := k.belowPrefix(dir)
 	return strings.TrimSuffix(dir, "/") + "/", err
 }
 

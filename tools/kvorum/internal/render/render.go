@@ -24,10 +24,9 @@ type Template struct {
 	folder *folder // nil except during RenderFiles
 }
 
-// Parse parses a template. Its keys must be relative to the first prefix, or absolute and below one of the prefixes. name appears
-// in error messages.
-func Parse(name, text string, prefixes []string) (*Template, error) {
-	t := &Template{keys: &keys{prefixes: prefixes}}
+// Parse parses a template. name appears in error messages.
+func Parse(name, text string, scope Scope) (*Template, error) {
+	t := &Template{keys: &keys{Scope: scope}}
 	parsed, err := template.New(name).Option("missingkey=error").
 		Funcs(t.keys.functions()).Funcs(textFunctions()).Funcs(comparisons()).Funcs(template.FuncMap{"file": t.startFile}).Parse(text)
 	if err != nil {
@@ -77,15 +76,11 @@ func guard(list *parse.ListNode) {
 				call := parse.NewIdentifier("notNull").SetPos(n.Pos)
 				n.Pipe.Cmds = append(n.Pipe.Cmds, &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: []parse.Node{call}})
 			}
-		case *parse.IfNode:
-			guard(n.List)
-			guard(n.ElseList)
-		case *parse.RangeNode:
-			guard(n.List)
-			guard(n.ElseList)
-		case *parse.WithNode:
-			guard(n.List)
-			guard(n.ElseList)
+		default:
+			if b, isBlock := branchOf(n); isBlock {
+				guard(b.List)
+				guard(b.ElseList)
+			}
 		}
 	}
 }

@@ -1,9 +1,11 @@
 package render
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
@@ -17,7 +19,7 @@ func run(text string) (string, error) {
 	} {
 		kvs = append(kvs, client.KeyValue{Key: key, Value: []byte(value)})
 	}
-	t, err := Parse("t", text, []string{"/app/", "/common/"})
+	t, err := Parse("t", text, Scope{Base: "/app/", Prefixes: []string{"/app/", "/common/"}})
 	if err != nil {
 		return "", err
 	}
@@ -90,5 +92,19 @@ func TestNumbersFromJSON(t *testing.T) {
 		if _, err := run(values + text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
+	}
+}
+
+func TestFinalLineBreakGoesIntoNoArbitraryFile(t *testing.T) {
+	keys := keyset.New(2, []client.KeyValue{{Key: "/a", Value: []byte("1")}, {Key: "/b", Value: []byte("2")}})
+	for text, want := range map[string]string{
+		"{{range list \"\"}}{{file .Key}}{{.Value}}{{end}}\n":                   `[{"a" "1"} {"b" "2"}]`,
+		"{{range list \"\"}}{{.Key | file}}\r\n{{.Value}}\r\n{{end}}\r\n":       `[{"a" "1\r\n"} {"b" "2\r\n"}]`,
+		"{{file \"all\"}}{{range list \"\"}}{{.Value}}{{end}}\n":                `[{"all" "12\n"}]`,
+		"{{range list \"\"}}{{file .Key}}{{.Value}}{{end}}{{file \"c\"}}3\n":    `[{"a" "1"} {"b" "2"} {"c" "3\n"}]`,
+		"{{range list \"\"}}{{if true}}{{file .Key}}{{.Value}}{{end}}{{end}}\n": `[{"a" "1"} {"b" "2"}]`,
+	} {
+		template := must.In(t).Get(Parse("t", text, Scope{Base: "/", Prefixes: []string{"/"}}))
+		must.Equal(t, fmt.Sprintf("%q", must.In(t).Get(template.RenderFiles(keys))), want)
 	}
 }

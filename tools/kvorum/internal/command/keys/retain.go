@@ -35,7 +35,9 @@ func RetainCommand() *command.Command {
 		Details: "Without flags, lists the rules, or those that overlap PREFIX. Where rules overlap, a version is kept while any of\n" +
 			"them keeps it. Changing rules and purging need the role root.\n\n" +
 			"After a purge, the earlier values cannot be read. If the history still has one, the purge needs --compact, and\n" +
-			"otherwise fails and changes nothing.\n\n" + command.PrefixHelp,
+			"otherwise fails and changes nothing.\n\n" +
+			"PREFIX must contain a name and no wildcard, unless you add --any-prefix. A rule for /app/config covers that key, and\n" +
+			"all others that begin with it.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			set := fs.Changed("versions")
 			maxAge, err := maxAgeOf(*age, fs.Changed("for"))
@@ -56,8 +58,8 @@ func RetainCommand() *command.Command {
 				return command.Usagef("PREFIX is empty")
 			}
 			prefix := strings.Join(args, "")
-			if set || (*purging && strings.HasSuffix(prefix, "/")) {
-				if err := guard.Check(s, args, 0); err != nil {
+			if set || (*purging && strings.HasSuffix(prefix, "/")) { // the prefix of a purge has its separator
+				if err := guard.CheckHarmless(s, args, 0); err != nil {
 					return err
 				}
 			}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -45,13 +43,12 @@ const rereadAfter = 2 * time.Second
 // awaitKey waits until the function holds returns true for the key. holds gets only the results of linearizable reads; watch
 // events merely trigger the next read. After the timeout, awaitKey reads the key one last time.
 func awaitKey(ctx context.Context, s *command.Session, key string, holds func(kv client.KeyValue, exists bool) bool) error {
-	limit, waiting := s.Timeout, ctx
-	// Only --timeout on the command line limits the wait. A timeout from the environment applies to single requests.
-	if slices.ContainsFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg+"=", "--timeout=") }) {
+	waiting := ctx
+	limit, limited := s.WaitLimit()
+	if limited {
 		var cancel context.CancelFunc
 		waiting, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
-		s.Timeout = min(limit, client.DefaultTimeout)
 	}
 	w := &keyWaiter{s: s, key: key}
 	defer w.closeView()

@@ -28,6 +28,8 @@ type execution struct {
 	envvar.Environment
 	session           *command.Session
 	wait, stopTimeout time.Duration
+	reportKey         string
+	reporter          *reporter // nil without --report
 }
 
 // ExecCommand returns kvorum exec.
@@ -38,7 +40,9 @@ func ExecCommand() *command.Command {
 	fs.DurationVar(&e.wait, "wait", 0, "how long to wait at the start for the cluster, and for keys below each PREFIX")
 	stopTimeoutFlag(fs, &e.stopTimeout)
 	fs.BoolVar(&e.AllowEmpty, "allow-empty", false, "accept a prefix without keys")
+	reportFlag(fs, &e.reportKey)
 	command.VariableFlags(fs, &e.Rules)
+	guard := command.NewNameGuard(fs)
 	return &command.Command{
 		Name: "exec", Args: "PREFIX... -- COMMAND [ARGUMENT...]", Summary: "run a command with keys as its environment", Least: 2, Most: 1 << 20, ProgramAt: 1, Flags: fs, Signals: true,
 		Example: "kvorum exec /app/ -- ./server\n" +
@@ -49,11 +53,13 @@ func ExecCommand() *command.Command {
 			"kvorum, with its exit code.\n\n" + signalHelp,
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
 			e.session, e.Logf = s, s.Logf
-			switch err := e.setArguments(args); {
+			switch err := e.setArguments(args, guard); {
 			case err != nil:
 				return err
 			case e.wait < 0 || e.stopTimeout <= 0:
 				return command.Usagef("--wait must not be negative, and --stop-timeout must be more than 0")
+			case e.reportKey != "" && !*restart:
+				return command.Usagef("--report needs --restart: without it, kvorum ends when the command starts")
 			case !*restart:
 				return e.once(ctx)
 			case !supervisor.IsSupervisor():
@@ -66,7 +72,7 @@ func ExecCommand() *command.Command {
 
 // setArguments splits the arguments into prefixes and the command. After a single prefix, "--" is optional, and a later "--" then
 // belongs to the command's own arguments.
-func (e *execution) setArguments(args []string) error {
+func (e *execution) setArguments(args []string, guard *command.NameGuard) error {
 	prefixes, _ := e.session.SplitCommand(args)
 	if n := len(prefixes); n == 0 || !slices.Contains(e.session.Args, "--") || (n > 1 && IsProgram(prefixes[1])) {
 		prefixes = args[:1]
@@ -76,7 +82,7 @@ func (e *execution) setArguments(args []string) error {
 		return command.Usagef("COMMAND is missing: usage: kvorum exec PREFIX... -- COMMAND [ARGUMENT...]")
 	}
 	for _, arg := range prefixes {
-		prefix, err := command.PrefixOf(arg)
+		prefix, err := guard.PrefixOf(arg)
 		if err != nil {
 			return err
 		}
@@ -93,19 +99,19 @@ func IsProgram(name string) bool {
 
 // first returns the variables with which the command starts. It retries for up to --wait while the cluster is unavailable or a
 // prefix is empty.
-func (e *execution) first(ctx context.Context) ([]string, error) {
+func (e *execution) first(ctx context.Context) (envvar.Update, error) {
 	s := e.session
 	for deadline, logged := time.Now().Add(e.wait), ""; ; {
-		env, err := e.read(ctx)
+		update, err := e.read(ctx)
 		empty, isEmpty := errors.AsType[*envvar.EmptyError](err)
 		if isEmpty {
 			err = fmt.Errorf("%w%s", err, command.SelectionOf(empty.Prefix, true).Hint(ctx, command.LocalKeys(s.Client)))
 		}
 		switch kind := api.KindOf(err); {
 		case ctx.Err() != nil:
-			return nil, command.ErrInterrupted
+			return update, command.ErrInterrupted
 		case err == nil, !time.Now().Before(deadline), !isEmpty && !kind.Retryable() && kind != api.KindCompacted:
-			return env, err
+			return update, err
 		case command.OneLine(err) != logged:
 			logged = command.OneLine(err)
 			s.Logf("waiting: %s", logged)
@@ -114,16 +120,16 @@ func (e *execution) first(ctx context.Context) ([]string, error) {
 	}
 }
 
-func (e *execution) read(ctx context.Context) ([]string, error) {
+func (e *execution) read(ctx context.Context) (update envvar.Update, err error) {
 	c, err := e.connect(ctx)
 	if err != nil {
-		return nil, err
+		return update, err
 	}
-	keys, err := keyset.Read(ctx, c, e.Prefixes)
-	if err != nil {
-		return nil, err
+	if update.Keys, err = keyset.Read(ctx, c, e.Prefixes); err != nil {
+		return update, err
 	}
-	return e.Of(keys)
+	update.Variables, err = e.Of(update.Keys)
+	return update, err
 }
 
 // connect replaces the session's connection.
@@ -132,21 +138,25 @@ func (e *execution) connect(ctx context.Context) (*client.Client, error) {
 	if s.Client != nil {
 		s.Client.Close()
 	}
-	return s.Connect(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
+	c, err := s.Connect(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
+	if err == nil {
+		e.reporter.use(c)
+	}
+	return c, err
 }
 
 // once replaces this process with the command.
 func (e *execution) once(ctx context.Context) error {
 	ctx, stop := command.Interruptible(ctx)
 	defer stop()
-	env, err := e.first(ctx)
+	update, err := e.first(ctx)
 	if err != nil {
 		return err
 	}
 	e.session.Client.Close()
 	path, err := exec.LookPath(e.Command[0])
 	if err == nil {
-		err = syscall.Exec(path, e.Command, envvar.Merge(os.Environ(), env))
+		err = syscall.Exec(path, e.Command, envvar.Merge(os.Environ(), update.Variables))
 	}
 	return fmt.Errorf("cannot start the command: %w", err)
 }

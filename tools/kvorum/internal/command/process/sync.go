@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,7 +25,9 @@ import (
 // syncOptions are the flags of sync.
 type syncOptions struct {
 	flags                                       *pflag.FlagSet
-	templates, prefixes                         []string
+	guard                                       *command.NameGuard
+	report                                      string
+	templates, prefixes, keys                   []string
 	check, reload, mode, owner, debounce, confd string
 	hookTimeout, interval                       time.Duration
 	once, allowEmpty, syncOnly                  bool
@@ -36,10 +39,12 @@ func SyncCommand() *command.Command {
 	o := &syncOptions{flags: fs}
 	fs.StringArrayVar(&o.templates, "template", nil, "`SRC:DEST`: render the Go template SRC to the file DEST in DIR, or to several files if DEST ends with /; repeatable")
 	fs.StringArrayVar(&o.prefixes, "prefix", nil, "another `PREFIX` that templates read, at the same revision; repeatable")
+	fs.StringArrayVar(&o.keys, "key", nil, "a single `KEY` that templates read; repeatable. With it, PREFIX may be left out")
 	fs.BoolVar(&o.once, "once", false, "update the files once and exit")
 	fs.StringVar(&o.check, "check", "", "shell `COMMAND` that must accept the new files, which are in $KVORUM_DIR, before they are installed")
 	fs.StringVar(&o.reload, "reload", "", "shell `COMMAND` to run after files have changed")
 	flagvalue.AllowJoinedEmpty(fs, "check", "reload") // for kvorum-sync@.service
+	reportFlag(fs, &o.report)
 	fs.DurationVar(&o.hookTimeout, "hook-timeout", time.Minute, "timeout of each check and reload")
 	fs.StringVar(&o.debounce, "debounce", "", "`MIN:MAX`: update when no key has changed for MIN, but at most MAX after a change")
 	fs.StringVar(&o.mode, "mode", "", "octal `MODE` of the files; by default that of the replaced file, or 0600")
@@ -48,16 +53,17 @@ func SyncCommand() *command.Command {
 	fs.StringVar(&o.confd, "confd", "", "run the template resources of confd's `DIRECTORY`, such as /etc/confd")
 	fs.DurationVar(&o.interval, "interval", 0, "with --confd: read conf.d again and render every `DURATION`; by default as in confd.toml, or 10m")
 	fs.BoolVar(&o.syncOnly, "sync-only", false, "with --confd: write the files without running check_cmd and reload_cmd")
+	o.guard = command.NewNameGuard(fs)
 	return &command.Command{
 		Name: "sync", Args: "PREFIX DIR", Summary: "keep files in sync with a prefix", Most: 2, Flags: fs,
-		Example: "kvorum sync /app/ /etc/app\nkvorum sync --confd /etc/confd --once",
+		Example: "kvorum sync /app/ /etc/app\nkvorum sync --key /db/primary /etc/haproxy --template db.tmpl:haproxy.cfg\nkvorum sync --confd /etc/confd --once",
 		Details: "Writes a file for each key or, with --template, only the templates. The files reflect one revision and are replaced\n" +
 			"atomically. --reload runs once for a transaction, and not if the files are unchanged. If the check fails, a required key is\n" +
 			"missing or the cluster is unreachable, the files stay as they are. A file is deleted only with its key, and if it is unmodified.\n\n" +
 			"Templates read keys with get KEY, lookup KEY, exists KEY, list PREFIX, dirs PREFIX and match PATTERN. Their other functions are\n" +
 			"json, toJSON, default, trim, lower, upper, contains, split, join, replace, base, dir and env. In a template whose\n" +
 			"DEST ends with /, file NAME begins the next file, and the files that it no longer names are deleted.\n" +
-			"Without DIR, each DEST is a path, and DIR is the directory of the first.\n\n" +
+			"Without DIR, each DEST is a path, and DIR is the directory of the first. With --key, a single argument is DIR.\n\n" +
 			"With --confd, the resources in conf.d name the keys, files and commands, and templates have confd's functions. There is no\n" +
 			"DIR, and PREFIX is optional: like confd's -prefix, it replaces the prefix of every resource.",
 		Run: o.run,
@@ -97,7 +103,7 @@ func (o *syncOptions) reloadOutput() *os.File {
 
 func (o *syncOptions) config(args []string) (config filesync.Config, err error) {
 	switch {
-	case len(args) == 0:
+	case len(args) == 0 && len(o.keys) == 0:
 		return config, command.Usagef("%s: usage: kvorum sync PREFIX DIR", command.Given(0))
 	case o.flags.Changed("interval"):
 		return config, command.Usagef("--interval needs --confd")
@@ -105,29 +111,56 @@ func (o *syncOptions) config(args []string) (config filesync.Config, err error) 
 		return config, command.Usagef("--sync-only needs --confd")
 	case len(o.prefixes) > 0 && len(o.templates) == 0:
 		return config, command.Usagef("--prefix needs --template")
+	case len(o.keys) > 0 && len(o.templates) == 0:
+		return config, command.Usagef("--key needs --template")
+	case o.report != "" && o.once:
+		return config, command.Usagef("--report cannot be used with --once: a report lasts only while sync runs")
 	}
 	config.AllowEmpty = o.allowEmpty
 	config.Check = hook.Command{Name: "--check", Line: o.check, Timeout: o.hookTimeout}
 	config.Reload = hook.Command{Name: "--reload", Line: o.reload, Timeout: o.hookTimeout, Output: o.reloadOutput()}
-	if config.Prefix, err = command.PrefixOf(args[0]); err != nil {
+	if err := o.setSources(&config, args); err != nil {
 		return config, err
-	}
-	for _, prefix := range o.prefixes {
-		if !strings.HasPrefix(prefix, "/") {
-			return config, command.Usagef("--prefix %s: it must begin with /", command.Text(prefix))
-		}
-		config.Others = append(config.Others, strings.TrimSuffix(prefix, "/")+"/")
 	}
 	if config.Attributes, err = keydir.ParseAttributes(o.mode, o.owner); err != nil {
 		return config, command.Usagef("%v", err)
-	}
-	if len(args) == 2 {
-		config.Dir = args[1]
 	}
 	if err = addTemplates(&config, o.templates); err == nil && config.Dir == "" {
 		err = command.Usagef("DIR is missing: usage: kvorum sync PREFIX DIR")
 	}
 	return config, err
+}
+
+// setSources sets the keys that are read, and the directory if it is given.
+func (o *syncOptions) setSources(config *filesync.Config, args []string) (err error) {
+	if len(o.keys) > 0 && len(args) < 2 {
+		args = append([]string{""}, args...)
+	}
+	if len(args) == 2 {
+		config.Dir = args[1]
+	}
+	if args[0] != "" || len(o.keys) == 0 {
+		if config.Prefix, err = o.guard.PrefixOf(args[0]); err != nil {
+			return err
+		}
+	}
+	for _, arg := range o.prefixes {
+		if !strings.HasPrefix(arg, "/") {
+			return command.Usagef("--prefix %s: it must begin with /", command.Text(arg))
+		}
+		prefix, err := o.guard.PrefixOf(arg)
+		if err != nil {
+			return err
+		}
+		config.Others = append(config.Others, prefix)
+	}
+	for _, key := range o.keys {
+		if !strings.HasPrefix(key, "/") || strings.HasSuffix(key, "/") {
+			return command.Usagef("--key %s: it must begin with /, and not end with it; --prefix reads a prefix", command.Text(key))
+		}
+	}
+	config.Keys = o.keys
+	return nil
 }
 
 func addTemplates(config *filesync.Config, flags []string) error {
@@ -156,7 +189,7 @@ func addTemplates(config *filesync.Config, flags []string) error {
 		if err != nil {
 			return err
 		}
-		if t.Template, err = render.Parse(source, string(data), config.Prefixes()); err != nil {
+		if t.Template, err = render.Parse(source, string(data), render.Scope{Base: config.Prefix, Prefixes: config.Prefixes(), Keys: config.Keys}); err != nil {
 			return err
 		}
 		config.Templates = append(config.Templates, t)
@@ -165,6 +198,11 @@ func addTemplates(config *filesync.Config, flags []string) error {
 }
 
 func (o *syncOptions) runDir(ctx context.Context, s *command.Session, config filesync.Config, debounce filesync.Debounce) error {
+	reporter, err := startReporter(ctx, s, o.report, config.Prefixes(), config.Keys)
+	if err != nil {
+		return err
+	}
+	defer reporter.close(ctx)
 	syncer, err := filesync.Open(config)
 	if err != nil {
 		return err
@@ -178,19 +216,32 @@ func (o *syncOptions) runDir(ctx context.Context, s *command.Session, config fil
 		if err != nil {
 			return err
 		}
-		keys, err := keyset.Read(ctx, c, config.Prefixes())
+		keys, err := keyset.Read(ctx, c, config.Prefixes(), config.Keys...)
 		if err != nil {
 			return err
 		}
 		return syncer.Update(ctx, keys)
 	}
 	return untilInterrupted(ctx, s, func(ctx context.Context, c *client.Client) error {
-		view, err := keyset.Follow(ctx, c, config.Prefixes(), s.Logf)
+		reporter.use(c)
+		view, err := keyset.Follow(ctx, c, config.Prefixes(), s.Logf, config.Keys...)
 		if err != nil {
 			return err
 		}
 		defer view.Close()
-		return filesync.Schedule{Debounce: debounce, Logf: s.Logf}.Follow(ctx, view, syncer.Update)
+		return filesync.Schedule{Debounce: debounce, Logf: s.Logf}.Follow(ctx, view, func(ctx context.Context, keys keyset.Set) error {
+			err := syncer.Update(ctx, keys)
+			switch failed, isHook := errors.AsType[*hook.Error](err); {
+			case ctx.Err() != nil: // the interruption has ended the check
+			case err == nil:
+				reporter.applied(keys)
+			case isHook:
+				reporter.failed(keys, failed.Name, failed.ExitCode)
+			default:
+				reporter.failed(keys, "updating the files", 0)
+			}
+			return err
+		})
 	})
 }
 

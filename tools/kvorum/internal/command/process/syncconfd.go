@@ -9,13 +9,15 @@ import (
 )
 
 func (o *syncOptions) runConfd(ctx context.Context, s *command.Session, args []string, debounce filesync.Debounce) error {
-	for _, name := range []string{"template", "prefix", "check", "reload", "mode", "owner"} {
+	for _, name := range []string{"template", "prefix", "key", "check", "reload", "mode", "owner"} {
 		// The systemd unit passes --check and --reload also when they are empty.
 		if f := o.flags.Lookup(name); f.Value.String() != f.DefValue {
 			return command.Usagef("--%s cannot be used with --confd: each resource has its own settings", name)
 		}
 	}
 	switch {
+	case o.report != "":
+		return command.Usagef("--report cannot be used with --confd, whose resources are updated separately: use --template")
 	case o.confd == "":
 		return command.Usagef("--confd is empty")
 	case len(args) == 2 && args[1] != "":
