@@ -46,6 +46,10 @@ func Timeout(d time.Duration) Option { return func(c *config) { c.Timeout, c.Exa
 // given.
 func GivenServersOnly() Option { return func(c *config) { c.GivenOnly = true } }
 
+// AllowOffline lets Connect return a client although no server answers, so that a view can open from its CacheFile. Connect tries
+// each server once, and the client then keeps trying in the background. A refused login or certificate still fails Connect.
+func AllowOffline() Option { return func(c *config) { c.AllowOffline = true } }
+
 // NATS adds options for the connection that Connect makes: credentials, TLS,
 // names. New ignores them.
 //

@@ -41,7 +41,8 @@
 // compaction of changes that it still has to deliver ends it. See Watcher.
 //
 // A View is a local copy of a span that follows the store, always at one whole
-// revision, and recovers by itself from compactions and restores.
+// revision, and recovers by itself from compactions and restores. With CacheFile and
+// AllowOffline, a program can start with its last keys during an outage.
 //
 // A Session is a lease that renews itself and reports when it is lost. A Mutex
 // or an Election belongs to a Session. To make writes under them safe against

@@ -51,6 +51,8 @@ type Config struct {
 	Prefix    Prefix
 	GivenOnly bool // connect only to the given addresses, not to those of other members
 	Node      Node // nil unless the node is in this process
+	// AllowOffline makes Connect succeed, and keep trying in the background, if no server answers.
+	AllowOffline bool
 }
 
 // Conn sends requests to one cluster. It is safe for concurrent use.
@@ -67,7 +69,8 @@ type Conn struct {
 	// request would cost a gateway more than it costs the node to parse the request.
 	calls sync.Pool
 
-	loginRefused atomic.Bool
+	loginRefused   atomic.Bool
+	startedOffline bool // Connect has returned without a connection
 }
 
 // New wraps a NATS connection that the caller has made. The Conn never closes it or forces it to reconnect.

@@ -64,7 +64,7 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 	pauses := wait.Backoff{First: retry.FirstPause, Max: retry.NoLeaderPause}
 	roundTrips := wait.Backoff{First: assumedRoundTrip, Max: assumedRoundTripMax}
 	for roundTrip := time.Duration(0); ; {
-		c, err := connectOnce(ctx, at.urls, cfg, roundTrip)
+		c, err := connectOnce(ctx, at.urls, cfg, roundTrip, false)
 		if err == nil {
 			return c, nil
 		}
@@ -95,7 +95,11 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if err != errSilent && (deferredLogin(cause) == "" || !strings.Contains(at.urls, ",")) {
 			cause = err
 		}
-		if untrusted(err) || lacksCertificate(err) || !wait.Sleep(trying, Jittered(pauses.Next())) {
+		refused := untrusted(err) || lacksCertificate(err)
+		if cfg.AllowOffline && !refused && !errors.Is(ctx.Err(), context.Canceled) {
+			return connectOnce(context.WithoutCancel(ctx), at.urls, cfg, roundTrip, true)
+		}
+		if refused || !wait.Sleep(trying, Jittered(pauses.Next())) {
 			return nil, WithCause(api.Errorf(api.KindUnavailable,
 				"cannot connect to %s: %v: %s", at.shown, at.explain(cause), connectAdvice(cause)), trying)
 		}
@@ -134,14 +138,18 @@ func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Co
 	}
 }
 
-// connectOnce tries each server once.
-func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Duration) (*Conn, error) {
+// connectOnce tries each server once. With background, it tries none, and leaves connecting to the reconnection of nats.go.
+func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Duration, background bool) (*Conn, error) {
 	options := cfg.options()
+	if background {
+		options = append(options, nats.RetryOnFailedConnect(true))
+	}
 	direct := cfg.Prefix.Text == "" // with a subject prefix, the servers belong to a NATS hub and are not nodes
 	var d *dialer
 	var monitor *failover.Monitor
 	if cfg.Node == nil {
 		d = newDialer(roundTrip, "")
+		d.suspended.Store(background)
 		options = append(options, d.install)
 		if direct {
 			monitor = failover.New()
@@ -156,9 +164,11 @@ func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Du
 		return nil, err
 	}
 	if d != nil {
-		d.connected.Store(true)
+		d.connected.Store(!background)
+		d.suspended.Store(false)
 	}
 	c := newConn(newLink(nc, d, monitor), cfg)
+	c.startedOffline = background
 	if monitor != nil && nc.Opts.AllowReconnect {
 		go monitor.Run(c.closed, nc, c.visit)
 	}

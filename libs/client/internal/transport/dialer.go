@@ -41,6 +41,8 @@ type dialer struct {
 	// refused is set if a server has refused the login since the last successful connection. It is recorded here because nats.go
 	// forgets the refusal when it fails to reach the next server.
 	refused atomic.Bool
+	// suspended makes Dial fail at once, so that nats.Connect does not wait again for servers that have just failed.
+	suspended atomic.Bool
 }
 
 func newDialer(roundTrip time.Duration, cluster string) *dialer {
@@ -105,6 +107,9 @@ func (d *dialer) dial(address string, timeout time.Duration) (net.Conn, error) {
 // Dial implements nats.CustomDialer.
 func (d *dialer) Dial(_, address string) (net.Conn, error) {
 	d.connected.Store(false)
+	if d.suspended.Load() {
+		return nil, errSilent
+	}
 	began, timeout := time.Now(), d.allow(d.timeout)
 	conn, err := d.dial(address, timeout)
 	if err != nil {

@@ -59,7 +59,8 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 	// ErrDisconnected is what requests in flight get when the client itself forces a reconnect (see link).
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrDisconnected):
 		return &failure{err: api.Errorf(api.KindTimeout, "no answer to %s", r.Subject), again: true, sent: true, silent: true}
-	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrConnectionReconnecting):
+	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrConnectionReconnecting),
+		errors.Is(err, nats.ErrHeadersNotSupported) && c.nc.MaxPayload() == 0: // no server has greeted the client yet
 		return &failure{err: c.whyOffline(), again: true, suspect: true}
 	case errors.As(err, &offline):
 		return &failure{err: offline.cause, again: true, suspect: true}

@@ -1,6 +1,10 @@
 package transport
 
-import "github.com/kvorum/kvorum/libs/api"
+import (
+	"errors"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
 
 // offlineError is the outcome of an attempt that was not sent for lack of a connection.
 type offlineError struct{ cause *api.Error }
@@ -54,6 +58,22 @@ func (c *Conn) checkConnection() error {
 	if c.dialer != nil {
 		c.dialer.connected.Store(true)
 		c.dialer.refused.Store(false) // the caller may have replaced the reconnect handler that normally resets this flag
+	}
+	return nil
+}
+
+// StillOffline returns why there is no connection, if Connect has returned without one. It returns nil otherwise.
+func (c *Conn) StillOffline() error {
+	switch {
+	case !c.startedOffline || c.dialer == nil:
+		return nil
+	case c.dialer.refused.Load():
+		return nil // the request waits for a server that accepts the login
+	case c.dialer.current() == nil: // no server has accepted a socket yet, and nats.go holds its lock while it dials
+		return errNotConnected.cause
+	}
+	if offline, ok := errors.AsType[offlineError](c.checkConnection()); ok {
+		return offline.cause
 	}
 	return nil
 }
