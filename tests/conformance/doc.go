@@ -30,12 +30,14 @@
 // times are microseconds of CLOCK_MONOTONIC, which all processes share. A failure is a reply with the
 // error's kind. The last reply to a command has "done".
 //
-//	connect   opens the client with servers, and optionally timeout, subject_prefix, creds, token_file and secrets:
-//	          a directory with ca.crt, app.crt, app.key and the password of the user app
+//	connect   opens the client with servers, and optionally timeout, subject_prefix, allow_offline, creds, token_file
+//	          and secrets: a directory with ca.crt, app.crt, app.key and the password of the user app. If the variable
+//	          KVORUM_TEST_BORROW is set, the driver makes the NATS connection itself
 //	put, get, delete, list
 //	swap      a transaction: puts value into all keys if the first has mod revision "revision"
 //	watch     follows the prefix key after "revision": replies once it is open, and for each change
-//	view      opens a view of the prefix key; snapshot returns the entries of the view "target"
+//	view      opens a view of the prefix key, with the cache file "path" if that is set
+//	snapshot  returns the entries and the state of the view "target"
 //	follow    only in C: replies with the state of key, and again when that has changed
 //	close     only in C: closes the connection
 //	lock      waits for the lock key, up to timeout if that is set, or with "try" not at all; replies with the fence

@@ -54,6 +54,7 @@ type command struct {
 	Secrets       string   `json:"secrets,omitempty"`
 	TokenFile     string   `json:"token_file,omitempty"`
 	Try           bool     `json:"try,omitempty"`
+	AllowOffline  bool     `json:"allow_offline,omitempty"`
 
 	DefaultTimeout bool `json:"-"` // connect without a timeout
 }
@@ -71,6 +72,12 @@ type reply struct {
 	Fence        int64   `json:"fence"`
 	From         int64   `json:"from"`
 	Until        int64   `json:"until"`
+
+	// These describe a view, in the reply to snapshot.
+	ClusterUID string  `json:"cluster_uid"`
+	FromCache  bool    `json:"from_cache"`
+	Age        float64 `json:"age"`
+	Delay      string  `json:"delay"` // the view's error
 }
 
 // entry is a key or an event.

@@ -73,6 +73,24 @@ func snapshotReply(s *client.Snapshot) reply {
 	return r
 }
 
+// viewReply fails once a refused login has ended the view, as the views of the packages do.
+func viewReply(ctx context.Context, view *client.View) (reply, error) {
+	delay, fromCache, age := view.Err(), view.FromCache(), view.Age()
+	snapshot := view.Snapshot()
+	r := snapshotReply(snapshot)
+	r.ClusterUID, r.FromCache, r.Age = snapshot.ClusterUID(), fromCache, age.Seconds()
+	if delay == nil {
+		return r, nil
+	}
+	r.Delay = delay.Error()
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+	defer cancel()
+	if _, err := view.Next(ctx, snapshot); errors.Is(err, client.ErrUnauthenticated) {
+		return reply{Error: "login_failed"}, err
+	}
+	return r, nil
+}
+
 func (d *goDriver) run(ctx context.Context, cmd command) (r reply, err error) {
 	key := string(cmd.Key)
 	target, _ := d.handles.Load(cmd.Target)
@@ -118,11 +136,15 @@ func (d *goDriver) run(ctx context.Context, cmd command) (r reply, err error) {
 	case "watch":
 		return r, d.watch(ctx, cmd)
 	case "view":
-		view, err := d.client.View(ctx, client.Prefix(key))
+		var options []client.ViewOption
+		if cmd.Path != "" {
+			options = append(options, client.CacheFile(cmd.Path, nil))
+		}
+		view, err := d.client.View(ctx, client.Prefix(key), options...)
 		d.handles.Store(cmd.ID, view)
 		return r, err
 	case "snapshot":
-		return snapshotReply(target.(*client.View).Snapshot()), nil
+		return viewReply(ctx, target.(*client.View))
 	case "lock", "lease":
 		return d.hold(ctx, cmd)
 	default:
@@ -135,6 +157,9 @@ func connectOptions(cmd command) []client.Option {
 	options := []client.Option{client.GivenServersOnly(), client.SubjectPrefix(cmd.SubjectPrefix)}
 	if cmd.Timeout != 0 {
 		options = append(options, client.Timeout(duration(cmd.Timeout)))
+	}
+	if cmd.AllowOffline {
+		options = append(options, client.AllowOffline())
 	}
 	if cmd.Creds != "" {
 		options = append(options, client.NATS(nats.UserCredentials(cmd.Creds)))

@@ -30,7 +30,7 @@ func TestTypeScriptPackage(t *testing.T) {
 	must.OK(t, os.Symlink(filepath.Join(os.Getenv("KVORUM_TEST_NPM_PROJECT"), "node_modules"), filepath.Join(dir, "node_modules")))
 	must.OK(t, os.CopyFS(dir, os.DirFS("../../libs/typescript/tests")))
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
-	for _, file := range []string{"package.test.mjs", "hosts.test.mjs", "pages.test.mjs", "overlap.test.mjs", "hints.test.mjs"} {
+	for _, file := range []string{"package.test.mjs", "hosts.test.mjs", "pages.test.mjs", "overlap.test.mjs", "hints.test.mjs", "borrowed.test.mjs"} {
 		cmd := exec.CommandContext(waittest.Context(t), "node", file)
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "KVORUM_BIN="+harness.Bin(), "TEST_URL="+c.URLs[0], "TEST_WEBSOCKET=ws://"+c.Websockets[0], npmTools())

@@ -7,6 +7,7 @@ import json
 import threading
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
 
@@ -174,6 +175,40 @@ def test_snapshots_with_asyncio(kvorum_url: str, kvorum_client: kvorum.Client) -
             assert await ending is None
 
     asyncio.run(main())
+
+
+def test_iterators_outlast_cancelled_waits(kvorum_url: str) -> None:
+    async def cancel_next(iterator: Any) -> None:
+        waiting = asyncio.ensure_future(anext(iterator))
+        await asyncio.sleep(0)  # The task begins to wait.
+        assert waiting.cancel()
+        await asyncio.wait([waiting])
+
+    async def main() -> None:
+        async with asyncio.timeout(PATIENCE), kvorum.aio.connect(kvorum_url) as kv, kv.view("/flags/") as view:
+            snapshots, leaders, entries = view.snapshots(), kv.observe("/leader"), kv.scan("/flags/")
+            assert (await anext(snapshots), await anext(leaders)) == ({}, None)
+            await cancel_next(snapshots)
+            await cancel_next(leaders)
+            await kv.put("/flags/a", "")
+            await cancel_next(entries)
+            async with kv.campaign("/leader", "web-1", ttl=PATIENCE):
+                assert list(await anext(snapshots)) == [entry.key async for entry in entries] == ["/flags/a"]
+                assert (await anext(leaders)).text() == "web-1"
+
+    asyncio.run(main())
+
+
+def test_a_snapshot_keeps_its_revision_and_close_writes_the_cache_file(kv: Any, tmp_path: Path) -> None:
+    view = kv.view("/flags/", cache_file=tmp_path / "cache")
+    for key in "/flags/b", "/flags/a":
+        view.wait(revision := kv.put(key, ""))
+    snapshots = view.snapshot(), view.snapshot()  # Only the first has to sort the keys.
+    view.wait(kv.put("/flags/last", ""))
+    assert [snapshot.revision for snapshot in snapshots] == [revision, revision]
+    kv.close()
+    assert "/flags/last" in (tmp_path / "cache").read_text()
+    assert [file.name for file in tmp_path.iterdir()] == ["cache"]
 
 
 def test_snapshots_raise_the_failure_of_the_view(kvorum_client: kvorum.Client) -> None:

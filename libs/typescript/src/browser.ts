@@ -4,7 +4,7 @@ import { wsconnect } from "@nats-io/nats-core";
 import { Kvorum } from "./client.js";
 import type { Dial } from "./connection.js";
 import { within } from "./link.js";
-import { type ConnectOptions, parseSettings } from "./options.js";
+import { type ConnectOptions, type Servers, parseSettings } from "./options.js";
 import { Session } from "./session.js";
 
 export * from "./exports.js";
@@ -20,8 +20,11 @@ const dial: Dial = async (options, timeout, signal) => {
   return { nats, received: () => nats.stats().inBytes + nats.stats().inMsgs, serverGreets: () => Promise.resolve(false) };
 };
 
-/** Connects to one of the servers, given as a list of ws:// or wss:// URLs or separated by commas. */
-export async function connect(servers: string | readonly string[], options: ConnectOptions = {}): Promise<Kvorum> {
+/**
+ * Connects to one of the servers, given as a list of ws:// or wss:// URLs or separated by commas. Given a connection of
+ * nats.js instead, the client uses that, and never closes or reconfigures it.
+ */
+export async function connect(servers: Servers, options: ConnectOptions = {}): Promise<Kvorum> {
   const session = new Session(parseSettings(servers, options, ["ws", "wss"]), dial);
   await session.connected();
   return new Kvorum(session);

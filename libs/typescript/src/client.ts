@@ -1,4 +1,4 @@
-import { backoff, sleep } from "./clock.js";
+import { backoff, interruptible, sleep } from "./clock.js";
 import { type Data, Span, binaryKey, binaryPrefix, only, valueBytes } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import { Follower, SyncBatcher } from "./follow.js";
@@ -10,7 +10,8 @@ import { type RegisterOptions, type Registration, register } from "./register.js
 import type { Session } from "./session.js";
 import * as store from "./store.js";
 import type { Addition, CallOptions, Lifetime, Txn, WriteOptions } from "./txn.js";
-import { View, Watch, type WatchOptions } from "./watch.js";
+import { type Cache, View, type ViewOptions } from "./view.js";
+import { Watch, type WatchOptions } from "./watch.js";
 
 type Work<T> = (lock: Lock) => T | Promise<T>;
 
@@ -20,12 +21,15 @@ export class Kvorum {
   readonly #batcher: SyncBatcher;
   /** The default value of locks. A browser has none, because it cannot hold locks. */
   readonly #holder?: string;
+  /** A browser has no files. */
+  readonly #cacheFile?: (path: string, span: Span) => Cache;
 
   /** @internal */
-  constructor(session: Session, holder?: string) {
+  constructor(session: Session, holder?: string, cacheFile?: (path: string, span: Span) => Cache) {
     this.#session = session;
     this.#batcher = new SyncBatcher(session);
     this.#holder = holder;
+    this.#cacheFile = cacheFile;
   }
 
   /** Returns a key, or undefined if it does not exist. */
@@ -47,8 +51,13 @@ export class Kvorum {
   }
 
   /** Yields the entries of list, with one page in memory. Throws compacted if their revision is compacted. */
-  async *scan(prefix: Data, options: ScanOptions = {}): AsyncGenerator<Entry, void> {
-    const cursor = new Cursor(this.#session, new Span(binaryPrefix(prefix), true), only(options, "after", "keysOnly", "folders", "revision", "signal"));
+  scan(prefix: Data, options: ScanOptions = {}): AsyncGenerator<Entry, void> {
+    only(options, "after", "keysOnly", "folders", "revision", "signal");
+    return interruptible(options.signal, (signal) => this.#scan(prefix, { ...options, signal }));
+  }
+
+  async *#scan(prefix: Data, options: ScanOptions): AsyncGenerator<Entry, void> {
+    const cursor = new Cursor(this.#session, new Span(binaryPrefix(prefix), true), options);
     while (!cursor.done) {
       for (const kv of await cursor.readPage()) yield new Entry(kv);
     }
@@ -113,10 +122,13 @@ export class Kvorum {
   }
 
   /** Returns a local copy of the keys that start with a prefix. Aborting the signal ends it. */
-  async view(prefix: Data, options: CallOptions = {}): Promise<View> {
-    const { signal } = only(options, "signal");
-    const follower = new Follower(this.#session, this.#batcher, new Span(binaryPrefix(prefix), true), true);
-    return new View(follower, this.#session.settings.timeout, signal).open();
+  async view(prefix: Data, options: ViewOptions = {}): Promise<View> {
+    const { cacheFile, signal } = only(options, "cacheFile", "signal");
+    if (cacheFile !== undefined && !this.#cacheFile) throw new KvorumError("bad_request", "browsers have no cache files");
+    const span = new Span(binaryPrefix(prefix), true);
+    const cache = cacheFile === undefined ? undefined : this.#cacheFile?.(cacheFile, span);
+    const cached = cache && (await cache.load());
+    return new View(new Follower(this.#session, this.#batcher, span, true, true), this.#session, signal).open(cache, cached);
   }
 
   /** Grants a lease, and renews it until it is released. */
@@ -171,7 +183,11 @@ export class Kvorum {
   }
 
   /** Yields the leader now, and the newest one after each change, until the client is closed. */
-  async *observe(name: Data, { signal }: CallOptions = {}): AsyncGenerator<Entry | undefined, void> {
+  observe(name: Data, options: CallOptions = {}): AsyncGenerator<Entry | undefined, void> {
+    return interruptible(options.signal, (signal) => this.#observe(name, signal));
+  }
+
+  async *#observe(name: Data, signal: AbortSignal): AsyncGenerator<Entry | undefined, void> {
     let known = await this.leader(name, { signal });
     yield known;
     try {
@@ -185,7 +201,7 @@ export class Kvorum {
     }
   }
 
-  /** Releases all locks and leases, ends all watches, and closes the connection. */
+  /** Releases all locks and leases, ends all watches, and closes the connection unless the program has made it. */
   close(): Promise<void> {
     return this.#session.close();
   }

@@ -72,6 +72,31 @@ export async function forEach<T>(items: readonly T[], visit: (item: T) => unknow
   }
 }
 
+/**
+ * The return of a generator waits for a pending next. That of the result aborts the generator's signal first, and the
+ * pending next then reports the end.
+ */
+export function interruptible<T>(signal: AbortSignal | undefined, generate: (signal: AbortSignal) => AsyncGenerator<T, void>): AsyncGenerator<T, void> {
+  const controller = new AbortController();
+  const returned = Symbol("returned");
+  const generator = (async function* () {
+    const unlisten = onAbort(signal, () => controller.abort(signal?.reason));
+    try {
+      yield* generate(controller.signal);
+    } catch (error) {
+      if (error !== returned) throw error;
+    } finally {
+      unlisten();
+    }
+  })();
+  const finish = generator.return.bind(generator);
+  generator.return = (value) => {
+    controller.abort(returned);
+    return finish(value);
+  };
+  return generator;
+}
+
 /** Calls a function when a signal aborts, or at once if it has. Returns a function that cancels that. */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal?.aborted) listener();

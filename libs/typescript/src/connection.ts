@@ -12,9 +12,12 @@ export const LARGE_BYTES = 4 << 10;
 // This disables a timer of nats.js, which would take a slow transfer for a failure.
 export const NEVER = 2 ** 31 - 1;
 
+/** What the client uses of a connection of nats.js. */
+export type Nats = Pick<NatsConnection, "info" | "publish" | "subscribe" | "flush" | "status" | "isClosed" | "closed" | "close">;
+
 /** What differs between Node and browsers. */
 export interface Transport {
-  nats: NatsConnection;
+  nats: Nats;
   /** The number of bytes that have arrived. */
   received: () => number;
   /** Reports whether the same address answers a new connection. That needs no login. */
@@ -25,7 +28,7 @@ export interface Transport {
 export type Dial = (options: ConnectionOptions, silence: number, signal: AbortSignal) => Promise<Transport>;
 
 export class Connection {
-  readonly nats: NatsConnection;
+  readonly nats: Nats;
   /** The large requests that may not have arrived yet. */
   readonly uploads: { sent: number; size: number }[] = [];
 

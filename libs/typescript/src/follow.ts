@@ -5,8 +5,8 @@
 
 import type { Msg } from "@nats-io/nats-core";
 import { Wakeup, backoff, forEach, now, sleep } from "./clock.js";
-import { type Message, type Span, integer, keyText, readKey, readNumber } from "./encoding.js";
-import { KvorumError, closedError, hasKind } from "./errors.js";
+import { type Message, Span, integer, keyText, readKey, readNumber } from "./encoding.js";
+import { KvorumError, closedError, hasKind, isTemporary } from "./errors.js";
 import { type Change, WatchEvent, type WireEvent } from "./model.js";
 import { readSpan } from "./pages.js";
 import { FIRST_PATIENCE, type Reply } from "./sender.js";
@@ -26,6 +26,14 @@ interface Page {
   events?: WireEvent[];
   through: string;
   more?: boolean;
+}
+
+/** The content of a cache file. */
+export interface Cached<T = WatchEvent> {
+  events: T[];
+  revision: number;
+  clusterUid?: string;
+  currentAt: number;
 }
 
 function parsePosition(text: string): Position {
@@ -70,13 +78,24 @@ export class SyncBatcher {
   }
 }
 
-/** Fetches the changes of a span. It does so only in step, so a slow consumer costs no memory. */
+/**
+ * Fetches the changes of a span. It does so only in step, so a slow consumer costs no memory.
+ *
+ * A fan-out also answers while it is cut off from the nodes. So with tracksAge, the follower regularly reads the
+ * store's revision, and is current as of that read once it has reached that revision.
+ */
 export class Follower {
   readonly changes: Change[] = [];
   /** All changes up to here were appended to changes. */
   revision = 0;
   /** Why the last fetch failed, while the follower keeps trying. */
   delay?: KvorumError;
+  /** revision includes every write that was acknowledged before this time. */
+  currentAt = 0;
+  /** No node has answered yet. */
+  fromCache = false;
+  /** A revision of the store, and when it was requested. */
+  #awaited?: { revision: number; began: number };
   #pin = new StorePin();
   #position: Position = [0, Infinity];
   #hinted: Position = [0, 0];
@@ -98,6 +117,7 @@ export class Follower {
     private readonly batcher: SyncBatcher,
     private readonly span: Span,
     private readonly relist: boolean,
+    private readonly tracksAge = false,
   ) {
     this.#cleanups.push(session.adopt(() => this.end(closedError())), session.hints.listen(span, this));
   }
@@ -107,28 +127,57 @@ export class Follower {
     return this.#ended.signal;
   }
 
+  get clusterUid(): string | undefined {
+    return this.#pin.uid;
+  }
+
+  /** Returns why changes are delayed, or have ended. */
+  problem(): unknown {
+    const { link } = this.session;
+    if (this.signal.aborted) return this.signal.reason;
+    return link.connection ? this.delay : link.error;
+  }
+
   end(reason: unknown): void {
     this.#ended.abort(reason);
     for (const cleanup of this.#cleanups.splice(0)) cleanup();
   }
 
-  /** Never rejects: a failure ends the follower. */
-  async open(after?: number): Promise<void> {
+  /** Never rejects: a failure ends the follower. During an outage, it starts with the cached keys if there are any. */
+  async open(after?: number, cached?: Cached): Promise<void> {
+    const { link } = this.session;
     try {
-      if (this.relist) {
-        await this.#list();
-      } else {
-        const newest = await this.#storeRevision();
-        if (after !== undefined && integer("after", after) > newest) {
-          throw new KvorumError("future_revision", `revision ${after} does not exist yet: the store is at ${newest}`);
-        }
-        this.#moveTo(after ?? newest);
-      }
-      await this.#fetchFirst();
-      await this.#subscribed.wait(now() + this.session.settings.timeout, this.signal);
+      if (cached && link.unreachable && isTemporary(link.error)) throw link.error;
+      await this.#start(after);
     } catch (error) {
-      this.end(error);
+      if (cached && isTemporary(error) && !this.signal.aborted) this.#fallBack(cached, error as KvorumError);
+      else this.end(error);
     }
+  }
+
+  async #start(after?: number): Promise<void> {
+    if (this.relist) {
+      await this.#list();
+    } else {
+      const newest = await this.#storeRevision(this.span);
+      if (after !== undefined && integer("after", after) > newest) {
+        throw new KvorumError("future_revision", `revision ${after} does not exist yet: the store is at ${newest}`);
+      }
+      this.#moveTo(after ?? newest);
+    }
+    await this.#fetchFirst();
+    await this.#subscribed.wait(now() + this.session.settings.timeout, this.signal);
+  }
+
+  #fallBack({ events, revision, clusterUid, currentAt }: Cached, outage: KvorumError): void {
+    const { warn } = this.session.settings;
+    this.delay = outage;
+    // If only the fan-out is missing, the listed keys are newer than the file's.
+    if (this.changes.length > 0) return warn(`changes of ${keyText(this.span.key)} are delayed: ${outage.message}`);
+    warn(`the keys of ${keyText(this.span.key)} come from the cache file: ${outage.message}`);
+    this.changes.push({ revision, events, reset: true });
+    [this.revision, this.currentAt, this.#pin.uid] = [revision, currentAt, clusterUid];
+    this.fromCache = this.#mustList = true;
   }
 
   /** Without a fan-out, opening fails instead of stalling later. That of a new cluster soon knows its store. */
@@ -170,7 +219,8 @@ export class Follower {
       await this.#fetchOrRelist();
       this.delay = undefined;
     } catch (error) {
-      if (this.signal.aborted || !(this.session.link.isOutage(error) || hasKind(error, "internal"))) return this.end(error);
+      const refused = this.fromCache && hasKind(error, "login_failed"); // Cached keys get no time of grace.
+      if (this.signal.aborted || refused || !(this.session.link.isOutage(error) || hasKind(error, "internal"))) return this.end(error);
       const delay = error as KvorumError;
       if (this.delay?.kind !== delay.kind) this.session.settings.warn(`changes of ${keyText(this.span.key)} are delayed: ${delay.message}`);
       this.delay = delay;
@@ -193,9 +243,10 @@ export class Follower {
   }
 
   async #list(): Promise<void> {
+    const began = now();
     const options = { signal: this.signal, elastic: true };
     const [events, { revision, pin }] = await readSpan(this.session, this.span, options, (kv) => new WatchEvent({ type: "put", kv }));
-    this.#pin = pin;
+    [this.#pin, this.currentAt, this.fromCache] = [pin, began, false];
     this.#moveTo(revision);
     this.changes.push({ revision, events, reset: true });
   }
@@ -205,14 +256,15 @@ export class Follower {
     this.#position = [revision, Infinity];
     this.#hinted = [0, 0];
     this.#incomplete = [];
+    this.#awaited = undefined;
     this.#mustList = false;
     this.#confirmed = now();
     this.#due = 0;
   }
 
-  async #storeRevision(): Promise<number> {
+  async #storeRevision(span: Span): Promise<number> {
     // With both options, a node answers even while a bucket's purge has yet to remove some of the keys.
-    const body = { ...this.span.message(), count_only: true, keys_only: true };
+    const body = { ...span.message(), count_only: true, keys_only: true };
     const reply = await this.session.request("kv.range", body, { signal: this.signal });
     this.#checkStore(reply);
     return readNumber(reply.json<WirePage>().revision);
@@ -225,6 +277,12 @@ export class Follower {
   }
 
   async #fetch(): Promise<void> {
+    const began = now();
+    if (this.tracksAge && !this.#awaited && began >= this.currentAt + POLL_INTERVAL) {
+      const revision = await this.#storeRevision(new Span(this.span.key || "\0", false)); // Counting the span would cost more.
+      this.#awaited = { revision, began };
+      if (isAfter([revision, 0], this.#hinted)) this.#hinted = [revision, 0];
+    }
     const { events = [], through: text, more = false } = await this.#nextPage();
     const through = parsePosition(text);
     const progress = isAfter(through, this.#position);
@@ -233,18 +291,19 @@ export class Follower {
       this.#confirmed = now();
       await this.#apply(events, through, more);
     } else if (now() > this.#confirmed + POLL_INTERVAL) {
-      if ((await this.#storeRevision()) < this.#position[0]) {
+      if ((await this.#storeRevision(this.span)) < this.#position[0]) {
         throw new KvorumError("compacted", "the store has gone back to an earlier revision: read the keys again");
       }
       this.#confirmed = now();
     }
+    if (this.#awaited && this.revision >= this.#awaited.revision) [this.currentAt, this.#awaited] = [this.#awaited.began, undefined];
     if (more && progress) {
       this.#due = 0;
     } else if (behind || isAfter(this.#hinted, this.#position)) {
       this.#retryLater();
     } else {
       this.#fruitless = 0;
-      this.#due = now() + POLL_INTERVAL;
+      this.#due = (this.tracksAge && !this.#awaited ? this.currentAt : now()) + POLL_INTERVAL;
     }
   }
 

@@ -3,9 +3,9 @@
 // The link reconnects by itself, with a new connection of nats.js each time. So it knows which requests were sent
 // and why there is no connection, and it does not give up after a refused login.
 
-import { type ConnectionOptions, type Msg, type NatsConnection, TimeoutError, createInbox } from "@nats-io/nats-core";
+import { type ConnectionOptions, type Msg, TimeoutError, createInbox } from "@nats-io/nats-core";
 import { Wakeup, backoff, now, onAbort, sleep } from "./clock.js";
-import { Connection, type Dial, LOGIN_FACTOR, NEVER } from "./connection.js";
+import { Connection, type Dial, LOGIN_FACTOR, NEVER, type Nats } from "./connection.js";
 import { KvorumError, hasKind, isTemporary, isTlsFailure, messageOf } from "./errors.js";
 import { Monitor } from "./monitor.js";
 import type { Server, Settings } from "./options.js";
@@ -25,8 +25,12 @@ export class Link {
   /** The last subject that the server has refused on this connection, as it describes it. */
   refusal = "";
   inbox = "";
-  /** It is raised by a connection, or by a refusal after all servers were tried. */
+  /** It is raised by a connection, or once no further round is worth waiting for. */
   readonly settled = new Wakeup();
+  /** All servers were tried since the last connection. */
+  unreachable = false;
+  /** It is called if the program closes the connection that it has lent. There will be no further one. */
+  onEnd?: () => void;
   /** These are called for each new connection. */
   readonly onConnect = new Set<() => void>();
   readonly monitor = new Monitor((pong) => this.#recovers(pong, this.#stop.signal));
@@ -74,7 +78,9 @@ export class Link {
         [rounds, timeout] = [0, CONNECT_TIMEOUT];
         continue;
       }
-      if (!isTemporary(this.error)) this.settled.raise();
+      this.unreachable = true;
+      if (this.settings.allowOffline || !isTemporary(this.error)) this.settled.raise();
+      if (hasKind(this.error, "closed")) return this.onEnd?.();
       if ([...this.#failures.values()].some(({ cause }) => isTimeout(cause))) timeout = Math.min(2 * timeout, LONGEST_TIMEOUT);
       await sleep(backoff(++rounds, 1000), signal);
     }
@@ -142,6 +148,7 @@ export class Link {
       this.#failures.clear();
       this.#refusedSince = Infinity;
       this.refusal = "";
+      this.unreachable = false;
       this.error = new KvorumError("unavailable", `the connection to ${server.url} was lost`);
       this.inbox = createInbox(this.settings.inboxPrefix) + ".";
       nats.subscribe(this.inbox + "*", { callback: (error, message) => void (error ?? this.onReply(message)) });
@@ -156,7 +163,7 @@ export class Link {
     }
   }
 
-  async #reportRefusals(nats: NatsConnection, server: Server): Promise<void> {
+  async #reportRefusals(nats: Nats, server: Server): Promise<void> {
     for await (const status of nats.status()) {
       if (status.type === "error" && status.error.name === "PermissionViolationError") {
         this.refusal = status.error.message;
@@ -180,6 +187,7 @@ function isTimeout(cause: unknown): boolean {
 
 function explain({ url }: Server, cause: unknown): KvorumError {
   const message = messageOf(cause);
+  if (hasKind(cause, "closed")) return cause as KvorumError;
   if (/authorization violation/i.test(message)) {
     // Ports for connections between servers refuse every client in the same words.
     const advice = "check the user, password, token, key or certificate, and that this is the port for clients";

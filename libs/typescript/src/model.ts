@@ -88,6 +88,12 @@ export interface Change {
   readonly reset: boolean;
 }
 
+/** All entries of a view, in key order, as of one revision of the store clusterUid. */
+export interface Snapshot extends Map<string, Entry> {
+  readonly revision: number;
+  readonly clusterUid?: string;
+}
+
 /** Entries in key order, as of one revision. more is true if a limit left out further keys. */
 export interface Listing {
   readonly entries: Entry[];

@@ -1,6 +1,6 @@
 // The arguments of connect, and their validation.
 
-import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator } from "@nats-io/nats-core";
+import { type ConnectionOptions, type NatsConnection, credsAuthenticator, nkeyAuthenticator } from "@nats-io/nats-core";
 import { type Data, milliseconds, only, valueBytes } from "./encoding.js";
 import { KvorumError } from "./errors.js";
 
@@ -29,7 +29,12 @@ export interface ConnectOptions {
   name?: string;
   /** Is told of problems that the client keeps trying to overcome. The default is console.warn. */
   onWarning?: (message: string) => void;
+  /** Returns a client although no server answers, so that a view can open from its cache file. */
+  allowOffline?: boolean;
 }
+
+/** A list of URLs, URLs separated by commas, or a connection that the program has made and will close. */
+export type Servers = string | readonly string[] | NatsConnection;
 
 export interface Server {
   url: string; // It has no credentials, so messages can show it.
@@ -38,6 +43,9 @@ export interface Server {
 
 export interface Settings {
   servers: Server[];
+  /** The program's connection, if the client makes none of its own. */
+  borrowed?: NatsConnection;
+  allowOffline: boolean;
   /** Returns the present credentials, unless the addresses have them. */
   login: () => Promise<ConnectionOptions>;
   timeout: number;
@@ -64,15 +72,42 @@ export function randomHex(bytes: number): string {
   return Array.from(crypto.getRandomValues(new Uint8Array(bytes)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+/** These options do not describe a connection, so they also apply to one that the program has made. */
+const CLIENT_OPTIONS = ["timeout", "subjectPrefix", "inboxPrefix", "onWarning", "allowOffline"] as const;
+
+/** The program may have another copy of nats.js, so this cannot ask for the class. */
+function isConnection(servers: Servers): servers is NatsConnection {
+  return typeof (servers as Partial<NatsConnection> | null)?.publish === "function";
+}
+
 /** schemes are those of the transport: without TLS, and with it. */
-export function parseSettings(servers: string | readonly string[], options: ConnectOptions, schemes: [string, string]): Settings {
-  only(options, "timeout", "user", "password", "token", "nkey", "creds", "tls", "subjectPrefix", "inboxPrefix", "name", "onWarning");
-  const { timeout = 10_000, subjectPrefix = "", inboxPrefix = "_INBOX" } = options;
+export function parseSettings(servers: Servers, options: ConnectOptions, schemes: [string, string]): Settings {
+  const borrowed = isConnection(servers) ? servers : undefined;
+  if (borrowed) only(options, ...CLIENT_OPTIONS);
+  else only(options, ...CLIENT_OPTIONS, "user", "password", "token", "nkey", "creds", "tls", "name");
+  // The type of a connection does not show its options.
+  const theirPrefix = (borrowed as { options?: ConnectionOptions } | undefined)?.options?.inboxPrefix;
+  const { timeout = 10_000, subjectPrefix = "", inboxPrefix = theirPrefix || "_INBOX" } = options;
   if (milliseconds("timeout", timeout) === 0) refuse("timeout must be greater than 0");
   if (subjectPrefix.length > MAX_PREFIX_BYTES || !/^([\w-]+(\.[\w-]+)*\.?)?$/.test(subjectPrefix) || RESERVED_PREFIX.test(subjectPrefix)) {
     refuse(`invalid subject prefix "${subjectPrefix}": use up to ${MAX_PREFIX_BYTES} letters, digits, - and _, with dots between tokens`);
   }
   if (!/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(inboxPrefix)) refuse(`invalid inbox prefix "${inboxPrefix}": use a subject without wildcards`);
+  const login = parseLogin(options);
+  return {
+    servers: isConnection(servers) ? [{ url: "the program's NATS server", nats: {} }] : parseServers(servers, options, schemes, login === undefined),
+    borrowed,
+    allowOffline: Boolean(options.allowOffline),
+    login: login ?? (() => Promise.resolve({})),
+    timeout,
+    elastic: options.timeout === undefined,
+    subjectPrefix: subjectPrefix.replace(/([^.])$/, "$1."),
+    inboxPrefix,
+    warn: options.onWarning ?? ((message) => console.warn("kvorum: " + message)),
+  };
+}
+
+function parseServers(servers: string | readonly string[], options: ConnectOptions, schemes: [string, string], withLogin: boolean): Server[] {
   if (typeof servers === "string" && /,[^/,]*@/.test(servers)) { // The parts of a password must not become hosts.
     refuse(`write a comma in a password as %2C, and begin an address that has credentials with ${schemes[0]}://`);
   }
@@ -83,19 +118,10 @@ export function parseSettings(servers: string | readonly string[], options: Conn
   const shared = addresses.find((address) => address.login)?.login;
   const tls = options.tls ?? (addresses.some((address) => address.url.startsWith("tls:")) ? {} : undefined);
   const name = options.name ?? "kvorum-js-" + randomHex(4);
-  const login = parseLogin(options);
-  return {
-    servers: addresses.map(({ url, login: own }) => ({
-      url,
-      nats: { servers: url, name, ...(tls && { tls: { ...tls } }), ...(!login && (own ?? shared)) },
-    })),
-    login: login ?? (() => Promise.resolve({})),
-    timeout,
-    elastic: options.timeout === undefined,
-    subjectPrefix: subjectPrefix.replace(/([^.])$/, "$1."),
-    inboxPrefix,
-    warn: options.onWarning ?? ((message) => console.warn("kvorum: " + message)),
-  };
+  return addresses.map(({ url, login }) => ({
+    url,
+    nats: { servers: url, name, ...(tls && { tls: { ...tls } }), ...(withLogin && (login ?? shared)) },
+  }));
 }
 
 function parseLogin({ user, password, token, nkey, creds }: ConnectOptions): Settings["login"] | undefined {

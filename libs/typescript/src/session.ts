@@ -1,5 +1,6 @@
 // What the objects of one client share, and the lifetime of what it runs in the background.
 
+import { borrow } from "./borrowed.js";
 import { now } from "./clock.js";
 import type { Dial } from "./connection.js";
 import type { Message } from "./encoding.js";
@@ -19,6 +20,14 @@ const LARGEST_PAGE_BYTES = 4 << 20;
 // Calls, leases and watches refer to their session, but its connection does not. So a session is collected once
 // nothing can use it any more.
 const dropped = new FinalizationRegistry<Sender>((sender) => void sender.close());
+
+/** Returns a function that closes a client whose connection has ended for good. It does not keep the session alive. */
+function closer(sender: Sender, session: WeakRef<Session>): () => void {
+  return () => {
+    void sender.close(); // First, so that the releases of locks fail at once.
+    void session.deref()?.close();
+  };
+}
 
 /** Remembers which store some replies came from. Revisions and fences mean nothing in a restored store. */
 export class StorePin {
@@ -46,8 +55,9 @@ export class Session {
   readonly #resources = new Set<() => unknown>();
 
   constructor(readonly settings: Settings, dial: Dial) {
-    this.#sender = new Sender(settings, dial);
+    this.#sender = new Sender(settings, settings.borrowed ? borrow(settings.borrowed, settings.subjectPrefix) : dial);
     this.link = this.#sender.link;
+    this.link.onEnd = closer(this.#sender, new WeakRef(this));
     this.hints = new Hints(this.#sender);
     this.spare = new Spare(this.#sender, dial);
     dropped.register(this, this.#sender);
@@ -56,10 +66,12 @@ export class Session {
   /** Waits for the first connection. If that broke at once, it is replaced like any later one. */
   async connected(): Promise<void> {
     const settled = await this.link.settled.wait(now() + this.settings.timeout);
-    if (this.link.connection === undefined && !(settled && isTemporary(this.link.error))) {
+    if (this.link.connection !== undefined) return;
+    if (!((settled || this.settings.allowOffline) && isTemporary(this.link.error))) {
       await this.close();
       throw this.link.error;
     }
+    this.link.unreachable ||= !settled;
   }
 
   /** Registers a function that close calls and waits for. Returns a function that unregisters it. */

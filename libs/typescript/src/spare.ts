@@ -25,7 +25,7 @@ export class Spare {
       return await new Promise((resolve, reject) => {
         send(this.main).then(resolve, reject);
         timer = setInterval(() => {
-          if (second === undefined && !this.main.link.monitor.busy) return;
+          if (this.main.settings.borrowed || (second === undefined && !this.main.link.monitor.busy)) return;
           const sender = this.#use();
           second ??= send(sender).then(resolve, () => undefined);
         }, TICK);

@@ -40,11 +40,37 @@ async function untilKeys(kv, prefix, count) {
 
 withClient("the examples of the README print what their comments say", () => {
   const readme = readFileSync("node_modules/kvorum/README.md", "utf8");
-  const code = Array.from(readme.matchAll(/```js\n(.*?)```/gs), (match) => match[1]).join("");
-  writeFileSync("readme.mjs", code.replace("nats://127.0.0.1:4222", url));
-  const expected = Array.from(code.matchAll(/console\.log\(.*\); \/\/ (.*\n)/g), (match) => match[1]);
-  assert.ok(expected.length > 5);
-  assert.equal(execFileSync(process.execPath, ["readme.mjs"], { encoding: "utf8", env: {} }), expected.join(""));
+  const [first, ...rest] = Array.from(readme.matchAll(/```js\n(.*?)```/gs), (match) => match[1].replace("nats://127.0.0.1:4222", url));
+  const others = `import { connect } from "kvorum"; const kv = await connect("${url}"); ${rest.join("")} await kv.close();`;
+  for (const code of [first, others]) { // Each has to exit by itself.
+    writeFileSync("readme.mjs", code);
+    const expected = Array.from(code.matchAll(/console\.log\(.*\); \/\/ (.*\n)/g), (match) => match[1]);
+    assert.ok(expected.length > 0);
+    assert.equal(execFileSync(process.execPath, ["readme.mjs"], { encoding: "utf8", env: {}, timeout: PATIENCE }), expected.join(""));
+  }
+  writeFileSync("first.mts", first + "declare const console: { log(value: unknown): void };");
+  execFileSync(process.env.TEST_TOOLS + "/tsc", ["--strict", "--noEmit", "--skipLibCheck", "--lib", "es2022", "--module", "nodenext", "first.mts"], { stdio: "inherit" });
+});
+
+withClient("return ends an iterator that waits", async (kv) => {
+  const view = await kv.view("/flags/");
+  for (const iterator of [view.snapshots(), kv.observe("/leader")]) {
+    await iterator.next();
+    const waiting = iterator.next();
+    assert.deepEqual([(await iterator.return()).done, (await waiting).done], [true, true]);
+  }
+  await view.wait(await kv.put("/flags/a", "")); // The view goes on.
+});
+
+withClient("a snapshot keeps its revision, and a closed client has written its cache files", async (kv) => {
+  const view = await kv.view("/flags/", { cacheFile: "flags.json" });
+  let revision;
+  for (const value of ["a", "b"]) await view.wait((revision = await kv.put("/flags/k", value)));
+  const snapshot = view.snapshot();
+  await view.wait(await kv.put("/flags/k", "last"));
+  assert.equal(snapshot.revision, revision);
+  await kv.close();
+  assert.match(readFileSync("flags.json", "utf8"), /"last"/);
 });
 
 withClient("conditions, on a subject and in a body", async (kv) => {
@@ -305,8 +331,9 @@ withClient("close ends everything", async (other) => {
   await assert.rejects(kv.get("/k"), { kind: "closed" });
 });
 
-test("the entry point for browsers has no locks", async () => {
+test("the entry point for browsers has no locks or files", async () => {
   const kv = await connectBrowser(process.env.TEST_WEBSOCKET, { timeout: PATIENCE });
+  await assert.rejects(kv.view("/", { cacheFile: "file" }), { kind: "bad_request" });
   await assert.rejects(kv.lock("/l"), { kind: "bad_request" }).finally(() => kv.close());
 });
 

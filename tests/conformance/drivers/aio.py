@@ -2,11 +2,13 @@
 
 import asyncio
 import contextlib
+import os
 import sys
 from collections import defaultdict
 from typing import Any
 
-from wire import CHECK_INTERVAL, Command, Reply, entries, in_child
+import nats
+from wire import CHECK_INTERVAL, Command, Reply, entries, in_child, view_state
 
 import kvorum
 
@@ -27,6 +29,12 @@ class Driver:
     async def run(self, command: Command) -> Reply:
         target = self.handles.get(command.target)
         match command.op:
+            case "connect" if "KVORUM_TEST_BORROW" in os.environ:
+                options = command.connect_options
+                reconnects = {"max_reconnect_attempts": -1, "reconnect_time_wait": 0.1, "ping_interval": 1}
+                servers = command.servers.split(",")
+                connection = await nats.connect(servers, user_credentials=options.pop("creds_file"), **reconnects)
+                self.kv = await kvorum.aio.connect(connection, **options)
             case "connect":
                 self.kv = await kvorum.aio.connect(command.servers, **command.connect_options)
             case "put":
@@ -47,9 +55,9 @@ class Driver:
                 async for change in watch:
                     command.reply(revision=change.revision, entries=entries(change.events))
             case "view":
-                self.handles[command.id] = await self.kv.view(command.key)
+                self.handles[command.id] = await self.kv.view(command.key, **command.view_options)
             case "snapshot":
-                return {"entries": entries(target.values())}
+                return view_state(target)
             case "lock":
                 async with self.kv.lock(command.key, ttl=command.ttl, timeout=command.timeout) as lock:
                     command.hold["fence"] = lock.fence

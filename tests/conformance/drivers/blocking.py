@@ -6,7 +6,7 @@ import threading
 from collections import defaultdict
 from typing import Any
 
-from wire import CHECK_INTERVAL, Command, Reply, entries, in_child
+from wire import CHECK_INTERVAL, Command, Reply, entries, in_child, view_state
 
 import kvorum
 
@@ -47,9 +47,9 @@ class Driver:
                 for change in watch:
                     command.reply(revision=change.revision, entries=entries(change.events))
             case "view":
-                self.handles[command.id] = self.kv.view(command.key)
+                self.handles[command.id] = self.kv.view(command.key, **command.view_options)
             case "snapshot":
-                return {"entries": entries(target.values())}
+                return view_state(target)
             case "lock":
                 with self.kv.lock(command.key, ttl=command.ttl, timeout=command.timeout) as lock:
                     command.hold["fence"] = lock.fence

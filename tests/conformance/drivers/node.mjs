@@ -5,8 +5,8 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const installed = createRequire(process.env.KVORUM_TEST_NPM_PROJECT + "/").resolve("kvorum");
-const { connect, KvorumError } = await import(installed);
+const installed = createRequire(process.env.KVORUM_TEST_NPM_PROJECT + "/");
+const { connect, KvorumError } = await import(installed.resolve("kvorum"));
 
 const CHECK_INTERVAL = 10;
 const handles = new Map();
@@ -34,6 +34,13 @@ function entries(found) {
 function login(secrets) {
   const tls = { caFile: secrets + "/ca.crt", certFile: secrets + "/app.crt", keyFile: secrets + "/app.key" };
   return secrets && { user: "app", password: () => readFileSync(secrets + "/password", "utf8"), tls };
+}
+
+function connectNats(servers, creds) {
+  const nats = installed("@nats-io/transport-node");
+  const authenticator = creds && nats.credsAuthenticator(creds);
+  const reconnects = { maxReconnectAttempts: -1, reconnectTimeWait: 100, pingInterval: 1000, ignoreClusterUpdates: true };
+  return nats.connect({ servers: servers.split(","), authenticator, ...reconnects });
 }
 
 function reply(command, fields = {}) {
@@ -65,7 +72,9 @@ async function run(command) {
     case "connect": {
       const creds = command.creds && readFileSync(command.creds);
       const token = command.token_file && (() => readFileSync(command.token_file, "utf8"));
-      kv = await connect(command.servers, { timeout, subjectPrefix: command.subject_prefix, creds, token, ...login(command.secrets) });
+      const options = { timeout, subjectPrefix: command.subject_prefix, allowOffline: command.allow_offline };
+      if (process.env.KVORUM_TEST_BORROW) kv = await connect(await connectNats(command.servers, creds), options);
+      else kv = await connect(command.servers, { ...options, creds, token, ...login(command.secrets) });
       return {};
     }
     case "put":
@@ -92,10 +101,13 @@ async function run(command) {
       return {};
     }
     case "view":
-      handles.set(command.id, await kv.view(key));
+      handles.set(command.id, await kv.view(key, { cacheFile: command.path }));
       return {};
-    case "snapshot":
-      return { entries: entries(target.snapshot().values()) };
+    case "snapshot": {
+      const snapshot = target.snapshot();
+      const state = { from_cache: target.fromCache, age: target.age / 1000, delay: target.error?.message };
+      return { entries: entries(snapshot.values()), revision: snapshot.revision, cluster_uid: snapshot.clusterUid, ...state };
+    }
     case "lock":
       return kv.withLock(key, { ttl, timeout }, (lock) => hold(command, lock));
     case "lease": {

@@ -40,6 +40,9 @@ class Command:
             "subject_prefix": fields.get("subject_prefix"),
             "creds_file": fields.get("creds"),
         }
+        if "allow_offline" in fields:
+            self.connect_options["allow_offline"] = True
+        self.view_options = {"cache_file": self.path} if self.path else {}
         if "token_file" in fields:
             self.connect_options["token"] = Path(fields["token_file"]).read_text
         if "secrets" in fields:
@@ -95,6 +98,15 @@ def entries(found: Iterable[kvorum.Entry | None]) -> list[Reply]:
         for entry in found
         if entry is not None
     ]
+
+
+def view_state(view: Any) -> Reply:
+    if not hasattr(view, "age"):  # This is the package of an earlier release.
+        return {"entries": entries(view.values())}
+    error, from_cache, age = view.error, view.from_cache, view.age
+    snapshot = view.snapshot()
+    state = {"revision": snapshot.revision, "cluster_uid": snapshot.cluster_uid, "from_cache": from_cache, "age": age}
+    return state | {"entries": entries(snapshot.values()), "delay": error and repr(error)}
 
 
 def in_child(work: Callable[[], bool]) -> Reply:

@@ -27,7 +27,7 @@ from ._errors import (
     TooLarge,
     Unavailable,
 )
-from ._model import Change, Entry, Event, Listing
+from ._model import Change, Entry, Event, Listing, Snapshot
 from ._options import Options
 from ._txn import (
     Add,
@@ -83,6 +83,7 @@ __all__ = [
     "Put",
     "QuotaExceeded",
     "Registration",
+    "Snapshot",
     "TLSError",
     "Timeout",
     "TooLarge",

@@ -2,10 +2,13 @@
 
 import contextlib
 import itertools
+import os
 import time
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Self, Unpack
+
+from nats.aio.client import Client as Nats
 
 from . import _hold, _store
 from ._clock import backoff
@@ -22,7 +25,7 @@ from ._handles import (
     open_watch,
     report_loss,
 )
-from ._model import Change, Entry, Listing, parse_entry
+from ._model import Change, Entry, Listing, Snapshot, parse_entry
 from ._options import DEFAULT_SERVERS, Options, Settings
 from ._pages import open_cursor, read_listing
 from ._register import register
@@ -172,7 +175,7 @@ class View(ViewHandle):
         """Waits until the view has reached a revision, or raises Timeout. The default is the client's timeout."""
         self._runtime.run(self._wait(revision, timeout))
 
-    def snapshots(self) -> Iterator[dict[str, Entry]]:
+    def snapshots(self) -> Iterator[Snapshot]:
         """Yields the current snapshot, and then the newest one after each change. A slow consumer skips some.
 
         It ends when the view or its client is closed, and raises if the view cannot continue.
@@ -341,10 +344,13 @@ class Client:
         runtime = self._runtimes.current()
         return Watch(runtime, runtime.run(open_watch(runtime, prefix, exact, initial, after), opens=True))
 
-    def view(self, prefix: Data) -> View:
-        """Returns a local copy of the keys that start with a prefix."""
+    def view(self, prefix: Data, *, cache_file: str | os.PathLike[str] | None = None) -> View:
+        """Returns a local copy of the keys that start with a prefix.
+
+        With `cache_file`, the view keeps its keys in that file too, and opens from it if no node answers.
+        """
         runtime = self._runtimes.current()
-        return View(runtime, runtime.run(open_view(runtime, prefix), opens=True))
+        return View(runtime, runtime.run(open_view(runtime, prefix, cache_file), opens=True))
 
     def lease(self, *, ttl: Duration = 10) -> Lease:
         """Grants a lease, and renews it until it is released."""
@@ -411,6 +417,8 @@ class Client:
 
 def connect(servers: str | Iterable[str] = DEFAULT_SERVERS, **options: Unpack[Options]) -> Client:
     """Connects to one of the servers, given as a list of URLs or separated by commas. See `Options`."""
+    if isinstance(servers, Nats):
+        raise TypeError("a connection of nats-py needs the asyncio API: use kvorum.aio.connect")
     client = Client(Settings(servers, options))
     try:
         client._run(Session.connected)

@@ -11,10 +11,11 @@ import contextvars
 import socket
 import sys
 from collections import deque
-from collections.abc import Callable, Coroutine
-from typing import Any, NamedTuple
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, NamedTuple, Protocol
 
 from nats.aio.client import Client as Nats
+from nats.aio.msg import Msg
 
 from ._clock import now
 from ._threads import in_thread
@@ -76,17 +77,46 @@ class _Socket(socket.socket):
         return count
 
 
-class Connection:
-    """It must be closed, even if opening it has failed."""
+class Subscription(Protocol):
+    async def unsubscribe(self) -> None: ...
 
-    def __init__(self, address: Address) -> None:
-        self.nats = Nats()
-        self.socket = _Socket(address)
-        self.transport: asyncio.Transport | None = None
-        self.inbox = ""
+
+class Messaging(Protocol):
+    """What requests and watches use of nats-py. These methods must not suspend."""
+
+    @property
+    def is_connected(self) -> bool: ...
+    @property
+    def max_payload(self) -> int: ...
+    async def publish(self, subject: str, payload: bytes, reply: str, headers: dict[str, str] | None) -> None: ...
+    async def subscribe(self, subject: str, *, cb: Callable[[Msg], Awaitable[None]]) -> Subscription: ...
+
+
+class Channel:
+    """A connection as requests and watches see it, whether it is the client's own or the program's."""
+
+    def __init__(self, nats: Messaging, inbox: str = "") -> None:
+        self.nats = nats
+        self.inbox = inbox
         self.round_trip = 0.0
         # The large requests that may not have arrived yet: when each was sent, and its size.
         self.uploads: deque[tuple[float, int]] = deque()
+
+    def acknowledge(self, sent: float) -> None:
+        """Records that the server has read everything that was sent up to this time."""
+        while self.uploads and self.uploads[0][0] <= sent:
+            self.uploads.popleft()
+
+
+class Connection(Channel):
+    """It must be closed, even if opening it has failed."""
+
+    nats: Nats
+
+    def __init__(self, address: Address) -> None:
+        super().__init__(Nats())
+        self.socket = _Socket(address)
+        self.transport: asyncio.Transport | None = None
         self._address = address
 
     async def open(self, url: str, options: dict[str, Any], silence: float) -> None:
@@ -135,11 +165,6 @@ class Connection:
             if on_tick is not None:
                 on_tick()
         return task.done()
-
-    def acknowledge(self, sent: float) -> None:
-        """Records that the server has read everything that was sent up to this time."""
-        while self.uploads and self.uploads[0][0] <= sent:
-            self.uploads.popleft()
 
     async def ping(self) -> None:
         began = now()

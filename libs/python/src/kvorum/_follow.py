@@ -8,9 +8,10 @@ import asyncio
 import math
 from collections import deque
 
+from ._cache import Cached
 from ._clock import backoff, deadline_after, for_each, now, wait_until
 from ._encoding import Json, Span, key_text, read_field
-from ._errors import Closed, Compacted, Error, FutureRevision, Unavailable, fresh
+from ._errors import TEMPORARY, Closed, Compacted, Error, FutureRevision, LoginFailed, Unavailable, fresh
 from ._hints import Hints, Listener
 from ._link import log
 from ._model import Change, Event, parse_event
@@ -79,13 +80,22 @@ class Follower:
     """Fetches the changes of a span into `changes`, which another thread may empty.
 
     It fetches only while somebody waits for a change, so a slow consumer costs no memory.
+
+    A fan-out also answers while it is cut off from the nodes. So with `tracks_age`, the follower regularly reads the
+    store's revision, and is current as of that read once it has reached that revision.
     """
 
-    def __init__(self, session: Session, batcher: SyncBatcher, hints: Hints, span: Span, relist: bool) -> None:
+    def __init__(
+        self, session: Session, batcher: SyncBatcher, hints: Hints, span: Span, relist: bool, tracks_age: bool = False
+    ) -> None:
         self.changes: deque[Change] = deque()
         self.revision = 0  # All changes up to here were appended to `changes`.
         self.delay: Error | None = None  # Why the last fetch failed, while the follower keeps trying.
         self.failure: Error | None = None  # Why the follower has ended.
+        self.current_at = 0.0  # `revision` includes every write that was acknowledged before this time.
+        self.from_cache = False  # No node has answered yet.
+        self._tracks_age = tracks_age
+        self._awaited: tuple[int, float] | None = None  # A revision of the store, and when it was requested.
         self._session = session
         self._batcher = batcher
         self._hints = hints
@@ -104,24 +114,55 @@ class Follower:
         self._wake = asyncio.Event()
         self._step: asyncio.Task[None] | None = None
 
-    async def open(self, after: int | None) -> None:
+    @property
+    def cluster_uid(self) -> str | None:
+        return self._pin.uid
+
+    def problem(self) -> Error | None:
+        """Returns why changes are delayed, or have ended. Any thread may call this."""
+        link = self._session.link
+        return self.failure or (fresh(link.error) if link.connection is None else self.delay)
+
+    async def open(self, after: int | None, cached: Cached | None = None) -> None:
+        """During an outage, it starts with the cached keys if there are any."""
         self._session.adopt(self)
         try:
             self._hints.add(self._listener)
-            if self._relist:
-                await self._list()
-            else:
-                newest = await self._store_revision()
-                if after is not None and after > newest:
-                    raise FutureRevision(f"revision {after} does not exist yet: the store is at {newest}")
-                self._move_to(newest if after is None else after)
-            await self._fetch_first()
-            await wait_until(self._admitted, now() + self._session.timeout)
+            try:
+                link = self._session.link
+                if cached is not None and link.unreachable and isinstance(link.error, TEMPORARY):
+                    raise fresh(link.error)
+                await self._start(after)
+            except TEMPORARY as error:
+                if cached is None:
+                    raise
+                self._fall_back(cached, error)
             if self.failure is not None:
                 raise fresh(self.failure)
         except BaseException:
             self.shut_down()
             raise
+
+    async def _start(self, after: int | None) -> None:
+        if self._relist:
+            await self._list()
+        else:
+            newest = await self._store_revision(self._span)
+            if after is not None and after > newest:
+                raise FutureRevision(f"revision {after} does not exist yet: the store is at {newest}")
+            self._move_to(newest if after is None else after)
+        await self._fetch_first()
+        await wait_until(self._admitted, now() + self._session.timeout)
+
+    def _fall_back(self, cached: Cached, outage: Error) -> None:
+        self.delay = outage
+        if self.changes:  # Only the fan-out is missing, and the listed keys are newer than the file's.
+            log.warning("changes of %r are delayed: %s", key_text(self._span.key), outage)
+            return
+        log.warning("the keys of %r come from the cache file: %s", key_text(self._span.key), outage)
+        self.changes.append(Change(revision=cached.revision, events=tuple(cached.events), reset=True))
+        self.revision, self.current_at, self._pin.uid = cached.revision, cached.current_at, cached.cluster_uid
+        self.from_cache = self._must_list = True
 
     async def _fetch_first(self) -> None:
         """Without a fan-out, opening fails instead of stalling later. That of a new cluster soon knows its store."""
@@ -186,7 +227,8 @@ class Follower:
             await self._fetch_or_relist()
             self.delay = None
         except Error as error:
-            if not self._session.link.is_outage(error) and error.kind != "internal":
+            refused = self.from_cache and isinstance(error, LoginFailed)  # Cached keys get no time of grace.
+            if refused or (not self._session.link.is_outage(error) and error.kind != "internal"):
                 self.end(error)
                 return
             if self.delay is None or self.delay.kind != error.kind:
@@ -213,9 +255,9 @@ class Follower:
             await self._list()
 
     async def _list(self) -> None:
-        cursor = Cursor(self._span)
+        began, cursor = now(), Cursor(self._span)
         events = await cursor.read_all(self._session, lambda kv: parse_event({"type": "put", "kv": kv}), elastic=True)
-        self._pin = cursor.pin
+        self._pin, self.current_at, self.from_cache = cursor.pin, began, False
         self.changes.append(Change(revision=cursor.revision, events=tuple(events), reset=True))
         self._move_to(cursor.revision)
 
@@ -224,13 +266,14 @@ class Follower:
         self._position = (revision, math.inf)
         self._hinted = (0, 0)
         self._incomplete = []
+        self._awaited = None
         self._must_list = False
         self._confirmed = now()
         self._due = 0
 
-    async def _store_revision(self) -> int:
+    async def _store_revision(self, span: Span) -> int:
         # With both options, a node answers even while a bucket's purge has yet to remove some of the keys.
-        reply = await self._session.request("kv.range", self._span.message() | {"count_only": True, "keys_only": True})
+        reply = await self._session.request("kv.range", span.message() | {"count_only": True, "keys_only": True})
         self._check_store(reply)
         return int(reply.json()["revision"])
 
@@ -239,23 +282,29 @@ class Follower:
             raise Compacted("the store was restored from a backup or set up anew: read the keys again")
 
     async def _fetch(self) -> None:
+        if self._tracks_age and self._awaited is None and now() >= self.current_at + POLL_INTERVAL:
+            began, one_key = now(), Span(self._span.key or b"\0", prefix=False)  # Counting the span would cost more.
+            self._awaited = await self._store_revision(one_key), began
+            self._hinted = max(self._hinted, (self._awaited[0], 0))
         events, through, more = await self._next_page()
         if through >= self._position:
             self._confirmed = now()
         elif now() > self._confirmed + POLL_INTERVAL:
-            if await self._store_revision() < self._position[0]:
+            if await self._store_revision(self._span) < self._position[0]:
                 raise Compacted("the store has gone back to an earlier revision: read the keys again")
             self._confirmed = now()
         progress = through > self._position
         if through >= self._position:
             await self._apply(events, through, more)
+        if self._awaited is not None and self.revision >= self._awaited[0]:
+            self.current_at, self._awaited = self._awaited[1], None
         if more and progress:
             self._due = 0
         elif self._position < self._hinted or through < self._position:
             self._retry_later()
         else:
             self._fruitless = 0
-            self._due = now() + POLL_INTERVAL
+            self._due = (self.current_at if self._tracks_age and self._awaited is None else now()) + POLL_INTERVAL
 
     async def _next_page(self) -> tuple[list[Json], Position, bool]:
         """Returns events, the position up to which they are complete, and whether more are available."""

@@ -1,21 +1,24 @@
 """The parts of leases, locks, watches and views that never wait, and so are the same in both APIs."""
 
 import asyncio
+import os
 import weakref
 from collections.abc import ItemsView, Iterable, Iterator, Mapping, ValuesView
 from contextlib import AbstractContextManager
 
-from ._clock import deadline_after, wait_until
+from ._cache import CacheFile
+from ._clock import deadline_after, now, wait_until
 from ._encoding import Data, Duration, Span, integer, key_bytes, key_text, optional_seconds, prefix_bytes, seconds
 from ._errors import BadRequest, Closed, Error, fresh
 from ._follow import Follower
 from ._hold import Hold
-from ._model import Change, Entry
+from ._model import Change, Entry, Snapshot
 from ._register import Registrar
 from ._replica import Replica
 from ._runtime import Runtime, Work
 from ._session import Session
 from ._store import write_in_body
+from ._threads import in_thread
 from ._txn import Condition, Operation, TxnResult, txn_message
 
 
@@ -134,10 +137,15 @@ def open_watch(runtime: Runtime, prefix: Data, exact: bool, initial: bool, after
     return work
 
 
-def open_view(runtime: Runtime, prefix: Data) -> Work[Replica]:
+def open_view(runtime: Runtime, prefix: Data, cache_file: str | os.PathLike[str] | None) -> Work[Replica]:
     async def work(session: Session) -> Replica:
-        replica = Replica(await open_watch(runtime, prefix, False, True, None)(session))
-        await replica.open(session)
+        span = Span(prefix_bytes(prefix), prefix=True)
+        cache = None if cache_file is None else CacheFile(cache_file, span.key)
+        cached = None if cache is None else await in_thread(cache.load)
+        follower = Follower(session, runtime.batcher, runtime.hints, span, relist=True, tracks_age=True)
+        await follower.open(None, cached)
+        replica = Replica(follower)
+        await replica.open(session, cache)
         return replica
 
     return work
@@ -153,8 +161,8 @@ class FollowerHandle:
 
     @property
     def error(self) -> Error | None:
-        """Why changes are delayed, or have ended. None if the last fetch succeeded."""
-        return self._follower.failure or self._follower.delay
+        """Why changes are delayed, or have ended. None if the client is connected, and the last fetch succeeded."""
+        return self._follower.problem()
 
     def close(self) -> None:
         """Stops following changes. This does not wait."""
@@ -196,11 +204,21 @@ class ViewHandle(FollowerHandle, Mapping[str, Entry]):
         """The view has all changes up to this revision."""
         return self._replica.revision
 
-    def snapshot(self) -> dict[str, Entry]:
+    @property
+    def age(self) -> float:
+        """The view has every write that was acknowledged more than this many seconds ago. It is normally below 10."""
+        return now() - self._replica.current_at
+
+    @property
+    def from_cache(self) -> bool:
+        """Whether the entries are those of the cache file, because no node has answered yet."""
+        return self._replica.from_cache
+
+    def snapshot(self) -> Snapshot:
         """Returns a copy of all entries as of one revision, in key order."""
         return self._counted_snapshot()[1]
 
-    def _counted_snapshot(self) -> tuple[int, dict[str, Entry]]:
+    def _counted_snapshot(self) -> tuple[int, Snapshot]:
         """Returns a snapshot, with the number of updates that it includes."""
         self._check_open()
         return self._replica.snapshot()

@@ -12,10 +12,9 @@ from typing import Protocol
 
 import nats.errors
 from nats.aio.msg import Msg
-from nats.aio.subscription import Subscription
 
 from ._clock import now
-from ._connection import Connection
+from ._connection import Channel, Subscription
 from ._encoding import Span
 from ._errors import Error, Overloaded
 from ._session import Session
@@ -46,7 +45,7 @@ class Listener:
         self._foreign_bytes = 0
         self._period_end = 0.0
 
-    async def subscribe(self, connection: Connection) -> None:
+    async def subscribe(self, connection: Channel) -> None:
         self._subscriptions = {self._tails: await connection.nats.subscribe(self._tails, cb=self._on_tail)}
         if self.wants_events:
             self._subscriptions[self._events] = await connection.nats.subscribe(self._events, cb=self._on_event)
@@ -91,7 +90,7 @@ class Hints:
         self._session = session
         self._listeners: dict[Listener, None] = {}
         self._pending: dict[Listener, None] = {}  # These have no subscriptions on the present connection.
-        self._unlimited: Connection | None = None  # No limit is known on this connection.
+        self._unlimited: Channel | None = None  # No limit is known on this connection.
         self._task: asyncio.Task[None] | None = None
         session.link.on_connect.append(self._on_connect)
 
@@ -126,7 +125,7 @@ class Hints:
                 else:
                     listener.receiver.end(Overloaded(f"the user has reached its limit of {limit} watches on each node"))
 
-    async def _usage(self, connection: Connection) -> tuple[int, int]:
+    async def _usage(self, connection: Channel) -> tuple[int, int]:
         """Returns the user's limit of watches, or 0, and how many it has."""
         if connection is not self._unlimited:
             deadline = now() + STATUS_TIMEOUT + 4 * connection.round_trip

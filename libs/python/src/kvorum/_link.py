@@ -20,7 +20,7 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from ._clock import backoff, now
-from ._connection import LOGIN_FACTOR, Address, Connection, cancel, resolve
+from ._connection import LOGIN_FACTOR, Address, Channel, Connection, cancel, resolve
 from ._errors import TEMPORARY, Error, LoginFailed, TLSError, Unavailable
 from ._monitor import Monitor
 from ._options import Server, Settings
@@ -46,13 +46,15 @@ class Link:
         self.error: Error = Unavailable(" or ".join(server.url for server in settings.servers) + " does not answer")
         self.refusal = ""  # The last subject that the server has refused on this connection, as it describes it.
         self.inbox = ""
-        self.settled = asyncio.Event()  # There has been a connection, or a refusal after all servers were tried.
+        self.settled = asyncio.Event()  # There has been a connection, or no further round is worth waiting for.
+        self.unreachable = False  # All servers were tried since the last connection.
         self.monitor = Monitor(on_change, self._recovers)
         self.on_connect = [on_change]
+        self.on_end: Callable[[], None] = lambda: None  # There will be no further connection, and `error` is Closed.
         self._settings = settings
         self._name = settings.name or f"kvorum-python-{os.getpid()}-{secrets.token_hex(2)}"
         self._on_reply = on_reply
-        self._connection: Connection | None = None
+        self._connection: Channel | None = None
         self._servers = deque(random.sample(settings.servers, len(settings.servers)))
         self._tried: dict[str, dict[Address, float]] = {}  # When each address of a server was last tried.
         self._failures: dict[str, Error] = {}  # By server, since the last connection.
@@ -61,8 +63,10 @@ class Link:
         self._replacement: asyncio.Task[tuple[Server, Connection] | None] | None = None
 
     @property
-    def connection(self) -> Connection | None:
-        return self._connection if self._connection is not None and self._connection.nats.is_connected else None
+    def connection(self) -> Channel | None:
+        """Any thread may read this."""
+        connection = self._connection
+        return connection if connection is not None and connection.nats.is_connected else None
 
     def start(self) -> None:
         self._task = asyncio.create_task(self._run())
@@ -90,12 +94,16 @@ class Link:
             if found is not None and await self._serve(*found) > 1:
                 rounds, timeout = 0, CONNECT_TIMEOUT
                 continue
-            if not isinstance(self.error, TEMPORARY):
-                self.settled.set()
+            self._round_failed()
             if any(isinstance(error.__cause__, TimeoutError) for error in self._failures.values()):
                 timeout = min(2 * timeout, LONGEST_TIMEOUT)
             rounds += 1
             await asyncio.sleep(backoff(rounds, 1.0))
+
+    def _round_failed(self) -> None:
+        self.unreachable = True
+        if self._settings.allow_offline or not isinstance(self.error, TEMPORARY):
+            self.settled.set()
 
     async def _recovers(self, pong: asyncio.Task[None]) -> bool:
         """Starts to replace a silent connection, but keeps it if the pong comes first: the line has become slow."""
@@ -172,22 +180,26 @@ class Link:
     async def _serve(self, server: Server, connection: Connection) -> float:
         """Uses a connection until it fails, and returns how long it has lasted."""
         began = now()
-        self._connection = connection
-        self.inbox = connection.inbox
         self._failures.clear()
         self._refused_since = math.inf
-        self.refusal = ""
         self.error = Unavailable(f"the connection to {server.url} was lost")
-        self.settled.set()
         try:
-            for notify in self.on_connect:
-                notify()
+            self._adopt(connection)
             await self.monitor.follow(connection)
             log.info("%s", self.error)
         finally:
             self._connection = None
             await connection.close()
         return now() - began
+
+    def _adopt(self, connection: Channel) -> None:
+        self._connection = connection
+        self.inbox = connection.inbox
+        self.refusal = ""
+        self.unreachable = False
+        self.settled.set()
+        for notify in self.on_connect:
+            notify()
 
 
 def _explain(server: Server, cause: Exception) -> Error:

@@ -59,6 +59,13 @@ class Listing(list[Entry]):
     more = False
 
 
+class Snapshot(dict[str, Entry]):
+    """All entries of a view, in key order, as of `revision` of the store `cluster_uid`."""
+
+    revision = 0
+    cluster_uid: str | None = None
+
+
 def _fields(kv: Json) -> dict[str, Any]:
     return {
         "key": key_text(read_field(kv, "key")),

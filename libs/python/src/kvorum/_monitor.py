@@ -5,7 +5,7 @@ import math
 from collections.abc import Awaitable, Callable
 
 from ._clock import now, wait_until
-from ._connection import LARGE_BYTES, Connection, cancel
+from ._connection import LARGE_BYTES, Channel, Connection, cancel
 
 # A connection is silent if a ping is unanswered, and nothing arrives for this time and four round trips.
 SILENCE = 0.9
@@ -35,12 +35,22 @@ class Monitor:
             self.wake.set()
         return self._confirmed >= moment
 
+    @property
+    def wants_ping(self) -> bool:
+        return self._wanted > self._confirmed
+
+    def confirm(self, connection: Channel, sent: float) -> None:
+        """Records the answer to a ping."""
+        self._confirmed = sent
+        connection.acknowledge(sent)
+        self._on_pong()
+
     async def follow(self, connection: Connection) -> None:
         """Returns when the connection is broken or silent."""
         sent = -math.inf  # The first ping comes early, because the handshake overestimates the round trip.
         while connection.nats.is_connected:
             self.wake.clear()
-            if self._wanted <= self._confirmed:
+            if not self.wants_ping:
                 # nats-py does not report every close, so the loop looks at the connection each second.
                 woken = await wait_until(self.wake, now() + 1)
                 if not woken and self._slack == 1 and now() < sent + IDLE_PING_INTERVAL:
@@ -51,9 +61,7 @@ class Monitor:
                 return
             if now() - sent < silence:  # Otherwise a few hung servers in a row would cost the client its locks.
                 self._slack = 1
-            self._confirmed = sent
-            connection.acknowledge(sent)
-            self._on_pong()
+            self.confirm(connection, sent)
 
     async def _ping(self, connection: Connection, silence: float) -> bool:
         counted, received = now(), connection.socket.received

@@ -9,6 +9,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, NamedTuple, TypedDict
 from urllib.parse import unquote, urlsplit
 
+from nats.aio.client import Client as Nats
+
 from ._encoding import Duration, seconds
 from ._errors import BadRequest
 from ._threads import call_application
@@ -19,6 +21,8 @@ MAX_PREFIX_BYTES = 64
 
 _SUBJECT_PREFIX = re.compile(r"[\w-]+(\.[\w-]+)*", re.ASCII)
 _RESERVED_TOKENS = {"kv", "kvat", "kvwatch", "kvtail", "kvprogress", "_INBOX", "_R_"}
+# These options do not describe a connection, so they also apply to one that the program has made.
+_CLIENT_OPTIONS = {"timeout", "subject_prefix", "allow_offline"}
 
 
 class Options(TypedDict, total=False):
@@ -43,6 +47,8 @@ class Options(TypedDict, total=False):
     inbox_prefix: str | None
     name: str | None
     """The name of the connection in the server's list of clients."""
+    allow_offline: bool | None
+    """Returns a client although no server answers, so that a view can open from its cache file."""
 
 
 class Server(NamedTuple):
@@ -52,10 +58,19 @@ class Server(NamedTuple):
     login: dict[str, Any]
 
 
+class Borrowed(NamedTuple):
+    """A NATS connection of the program, with the event loop and the process in which it runs."""
+
+    nats: Nats
+    loop: asyncio.AbstractEventLoop
+    pid: int
+    inbox: str
+
+
 class Settings:
     """Validated options."""
 
-    def __init__(self, servers: str | Iterable[str], options: Options) -> None:
+    def __init__(self, servers: str | Iterable[str] | Nats, options: Options) -> None:
         unknown = options.keys() - Options.__annotations__.keys()
         if unknown:
             raise TypeError(f"connect() got an unexpected keyword argument {min(unknown)!r}")
@@ -68,8 +83,10 @@ class Settings:
         if self.timeout == 0:
             raise BadRequest("timeout must be greater than 0")
         self.elastic = timeout is None
+        self.allow_offline = bool(options.get("allow_offline"))
+        self.borrowed = _borrow(servers, options) if isinstance(servers, Nats) else None
         login = _login(options)
-        self.servers = _parse_servers(servers, login)
+        self.servers = [] if isinstance(servers, Nats) else _parse_servers(servers, login)
         self.subject_prefix = _subject_prefix(options.get("subject_prefix"))
         self.name = options.get("name")
         inbox_prefix = options.get("inbox_prefix") or "_INBOX"
@@ -95,6 +112,13 @@ class Settings:
         for name in options.keys() & {"nkeys_seed", "user_credentials"}:  # The file may have been replaced.
             _check_key_file(options[name], name == "user_credentials")
         return options
+
+
+def _borrow(nats: Nats, options: Options) -> Borrowed:
+    for name, value in options.items():
+        if value is not None and name not in _CLIENT_OPTIONS:
+            raise BadRequest(f"{name} does not apply to a connection that the program has made: pass it to nats-py")
+    return Borrowed(nats, asyncio.get_running_loop(), os.getpid(), nats.new_inbox())
 
 
 def _login(options: Options) -> dict[str, Any]:

@@ -88,6 +88,7 @@ class Runtime:
         self._stop = asyncio.Event()
         self._stopped: concurrent.futures.Future[None] = concurrent.futures.Future()
         self._stopped.set_running_or_notify_cancel()  # A caller that is cancelled cannot cancel it now.
+        self.session.link.on_end = self._begin_close
         self._inbox.post(self.session.sender.start)
         self._thread = threading.Thread(target=self._main, name="kvorum", daemon=True)
         self._thread.start()
@@ -205,6 +206,8 @@ class Runtimes:
             with self._mutexes.setdefault(pid, threading.Lock()):
                 if self._closed:
                     raise Closed("the client is closed")
+                if self._settings.borrowed and self._settings.borrowed.pid != pid:
+                    raise Closed("the NATS connection belongs to the parent process: connect again after the fork")
                 if pid not in self._runtimes:
                     runtime = self._runtimes[pid] = Runtime(self._settings)
                     weakref.finalize(self, runtime.post, runtime.close_when_unused).atexit = False

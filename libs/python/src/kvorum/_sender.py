@@ -15,8 +15,9 @@ from typing import NamedTuple
 
 from nats.aio.msg import Msg
 
+from ._borrowed import BorrowedLink
 from ._clock import LONGEST_SLEEP, backoff, now
-from ._connection import LARGE_BYTES, Connection
+from ._connection import LARGE_BYTES, Channel
 from ._encoding import Json, duration_text, parse_duration
 from ._errors import TEMPORARY, Closed, Error, Overloaded, Timeout, TooLarge, Unavailable, fresh, from_reply
 from ._link import Link
@@ -80,7 +81,7 @@ class Call:
     failures = 0
     unauthenticated = 0
     floor_renewed = False  # An attempt was refused because its id floor was too old.
-    connection: Connection | None = None  # The connection of the latest attempt.
+    connection: Channel | None = None  # The connection of the latest attempt.
     latest = ""  # Its reply subject.
     arrived = False  # A ping has shown that the server has read it.
     due = 0.0  # When to send the next ping or attempt.
@@ -145,7 +146,7 @@ class Sender:
     """Takes each call to its outcome. Any thread may call `submit`; the rest runs in the client's thread."""
 
     def __init__(self, settings: Settings, mailbox: Mailbox) -> None:
-        self.link = Link(settings, self._on_reply, self._rescan)
+        self.link = (BorrowedLink if settings.borrowed else Link)(settings, self._on_reply, self._rescan)
         self._mailbox = mailbox
         self._closed = False
         self._submitted: deque[Call] = deque()
@@ -238,6 +239,8 @@ class Sender:
         """Sends an attempt if one is due, and raises if the call has to end. This never suspends."""
         if call.future.cancelled():
             raise Closed("the call was interrupted")
+        if isinstance(self.link.error, Closed):
+            raise fresh(self.link.error)
         moment = now()
         connection = self.link.connection
         monitor = self.link.monitor
@@ -285,7 +288,7 @@ class Sender:
         call.patience = max(call.patience, min(2 * call.patience, LONGEST_PATIENCE))
         return True
 
-    async def _send(self, call: Call, connection: Connection, moment: float) -> None:
+    async def _send(self, call: Call, connection: Channel, moment: float) -> None:
         headers = call.headers
         if call.write and not call.latest:
             headers["Request-Id-Floor"] = self._floor

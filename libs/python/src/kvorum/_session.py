@@ -58,6 +58,7 @@ class Session:
         self.resources: weakref.WeakSet[Resource] = weakref.WeakSet()
         self.subject_prefix = settings.subject_prefix
         self._elastic = settings.elastic
+        self._allow_offline = settings.allow_offline
         self._page_bytes = FIRST_PAGE_BYTES
         self._mailboxes = mailboxes
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -67,8 +68,10 @@ class Session:
     async def connected(self) -> None:
         """Waits for the first connection. If that broke at once, it is replaced like any later one."""
         settled = await wait_until(self.link.settled, now() + self.timeout)
-        if self.link.connection is None and not (settled and isinstance(self.link.error, TEMPORARY)):
-            raise fresh(self.link.error)
+        if self.link.connection is None:
+            if not ((settled or self._allow_offline) and isinstance(self.link.error, TEMPORARY)):
+                raise fresh(self.link.error)
+            self.link.unreachable |= not settled
 
     def spawn[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Starts a task that close waits for. It must end by itself, or when its resource is shut down."""

@@ -1,6 +1,6 @@
 """The asyncio API. It mirrors the blocking API, and shares its results, conditions and exceptions.
 
-The connection is not on the caller's event loop, so leases are renewed even while that loop is blocked.
+The client's own connection is not on the caller's event loop, so leases are renewed while that loop is blocked.
 """
 
 import asyncio
@@ -13,7 +13,9 @@ from functools import partial
 from types import TracebackType
 from typing import Any, Self, Unpack
 
-from . import _hold, _store
+from nats.aio.client import Client as Nats
+
+from . import _hold, _iterators, _store
 from ._clock import backoff
 from ._encoding import Data, Duration, value_bytes
 from ._errors import Closed, CompareFailed, Error
@@ -28,7 +30,7 @@ from ._handles import (
     open_watch,
     report_loss,
 )
-from ._model import Change, Entry, Listing, parse_entry
+from ._model import Change, Entry, Listing, Snapshot
 from ._options import DEFAULT_SERVERS, Options, Settings
 from ._pages import open_cursor, read_listing
 from ._register import register
@@ -254,19 +256,12 @@ class View(ViewHandle):
         """Waits until the view has reached a revision, or raises Timeout. The default is the client's timeout."""
         await self._runtime.run_async(self._wait(revision, timeout))
 
-    async def snapshots(self) -> AsyncIterator[dict[str, Entry]]:
+    def snapshots(self) -> AsyncIterator[Snapshot]:
         """Yields the current snapshot, and then the newest one after each change. A slow consumer skips some.
 
         It ends when the view or its client is closed, and raises if the view cannot continue.
         """
-        try:
-            while True:
-                seen, snapshot = self._counted_snapshot()
-                yield snapshot
-                await self._runtime.run_async(self._wait_for_update(seen))
-        except Closed:
-            if self._runtime.inherited:
-                raise
+        return _iterators.snapshots(self)
 
     async def __aenter__(self) -> Self:
         return self
@@ -316,7 +311,7 @@ class Client:
         """
         return await read_listing(self._session, open_cursor(prefix, after, limit, revision, keys_only, folders))
 
-    async def scan(
+    def scan(
         self,
         prefix: Data,
         *,
@@ -326,10 +321,7 @@ class Client:
         folders: bool = False,
     ) -> AsyncIterator[Entry]:
         """Yields the entries of `list`, with one page in memory. Raises Compacted if their revision is compacted."""
-        cursor = open_cursor(prefix, after, None, revision, keys_only, folders)
-        while not cursor.done:
-            for kv in await cursor.read_page(self._session):
-                yield parse_entry(kv)
+        return _iterators.scan(lambda: self._session, open_cursor(prefix, after, None, revision, keys_only, folders))
 
     async def put(
         self,
@@ -430,9 +422,12 @@ class Client:
         """
         return OpeningWatch(self._open(Watch, lambda runtime: open_watch(runtime, prefix, exact, initial, after)))
 
-    def view(self, prefix: Data) -> Opening[View]:
-        """Returns a local copy of the keys that start with a prefix."""
-        return Opening(self._open(View, lambda runtime: open_view(runtime, prefix)))
+    def view(self, prefix: Data, *, cache_file: str | os.PathLike[str] | None = None) -> Opening[View]:
+        """Returns a local copy of the keys that start with a prefix.
+
+        With `cache_file`, the view keeps its keys in that file too, and opens from it if no node answers.
+        """
+        return Opening(self._open(View, lambda runtime: open_view(runtime, prefix, cache_file)))
 
     def lease(self, *, ttl: Duration = 10) -> Opening[Lease]:
         """Grants a lease, and renews it until it is released."""
@@ -470,15 +465,9 @@ class Client:
         """Returns the entry of an election's leader, whose create revision is its fence, or None."""
         return await _hold.leader(self._session, name)
 
-    async def observe(self, name: Data) -> AsyncIterator[Entry | None]:
+    def observe(self, name: Data) -> AsyncIterator[Entry | None]:
         """Yields the leader now, and the newest one after each change, until the client is closed."""
-        leader = await self.leader(name)
-        while True:
-            yield leader
-            try:
-                leader = await _hold.next_leader(self._session, name, leader)
-            except Closed:
-                return
+        return _iterators.observe(lambda: self._session, name)
 
     async def close(self) -> None:
         """Releases all locks and leases, ends all watches, and stops the client's thread."""
@@ -493,8 +482,12 @@ class Client:
         await self.close()
 
 
-def connect(servers: str | Iterable[str] = DEFAULT_SERVERS, **options: Unpack[Options]) -> Opening[Client]:
-    """Connects to one of the servers, given as a list of URLs or separated by commas. See `kvorum.Options`."""
+def connect(servers: str | Iterable[str] | Nats = DEFAULT_SERVERS, **options: Unpack[Options]) -> Opening[Client]:
+    """Connects to one of the servers, given as a list of URLs or separated by commas. See `kvorum.Options`.
+
+    Given a connection of nats-py instead, the client uses that, and never closes or reconfigures it. Call this on the
+    connection's event loop. Leases are then renewed only while that loop runs.
+    """
     return Opening(_connect(Settings(servers, options)))
 
 
