@@ -82,6 +82,12 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	if r.Until, err = parseUntil(*until, *approximate); err != nil {
 		return r, svc.Usagef("%v", err)
 	}
+	if len(r.Peers) == 0 && !r.DryRun && nodeFlags.Lookup("join").Value.String() != "" {
+		return r, svc.Usagef("the settings have join but no peers, and a restore creates a new cluster: nothing was changed. "+
+			"On every node, remove join and replaces, and set `peers = %[1]s=HOST:%[2]s,OTHER-NODE=HOST:%[2]s,...` with all nodes, and this one first. "+
+			"Then restore again. If the other machines are gone, %[3]s", name, cluster.DefaultPeerPort,
+			bootstrap.AloneAdvice(Peer{Name: name, Address: "HOST:" + cluster.DefaultPeerPort}))
+	}
 	if err := checkRestore(&r, name); err != nil {
 		return r, svc.Usagef("%v", err)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -167,6 +168,43 @@ func TestRestoredFounderOfARunningCluster(t *testing.T) {
 	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
 }
 
+// With only itself in --peers, one of three founders gets another cluster id, so its former members cannot open a route to it.
+func TestOneOfThreeFoundersRestoredAlone(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	file, node := saveBackupOf(t, c), c.Nodes[0]
+	listOnlyItself(node)
+	node.Restore(file)
+	node.Start()
+	expectUsageError(t, node, "other members of its former cluster still run")
+	c.AwaitPut("a write to the running cluster", c.ClientOf(1), "/old", nil)
+
+	// A survivor of a lost majority does not keep a cluster with a new token from starting.
+	c.Nodes[1].Kill()
+	node.With("--cluster-token", "restored-1")
+	node.Restore(file, "--cluster-token", "restored-1")
+	node.Start()
+	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
+}
+
+// An empty node has a member's name, and its own address in --peers. It may take over only after that member has stopped.
+func TestEmptyNodeWithTheNameOfARunningMember(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	member, ports := c.Nodes[1], harness.FreePorts(t, 3)
+	second := harness.NewProcess(t, "second", filepath.Join(harness.Bin(), "kvorum-node"), member.Args()...)
+	second.With("--data-dir", t.TempDir(), "--listen", ports[0], "--route-listen", ports[1], "--peer-listen", ports[2], "--metrics-listen", "127.0.0.1:0",
+		"--peers", strings.Replace(member.Flag("--peers"), member.Flag("--peer-listen"), ports[2], 1))
+	second.Start()
+	second.AwaitLog("another process is running as node-2, at " + member.Flag("--peer-listen"))
+	must.Equal(t, second.Wait(), 1)
+	c.AwaitPut("a write through the member", c.ClientOf(1), "/kept", nil)
+
+	member.Kill()
+	second.Start()
+	second.AwaitLog("caught up: this node takes part in elections again")
+}
+
 // Once a restored node has served, it starts like any other member.
 func TestRestoredNodeWaitsOnlyOnce(t *testing.T) {
 	t.Parallel()
@@ -201,7 +239,12 @@ func TestRestoredNodeNeedsItsPeers(t *testing.T) {
 
 	// The node had joined the cluster, and is restored with its own settings.
 	node.LoseDisk()
-	harness.Run(t, "kvorum-node", "restore", file, "--name", node.Name, "--data-dir", node.Flag("--data-dir"))
+	restore := []string{"restore", file, "--name", node.Name, "--data-dir", node.Flag("--data-dir")}
+	refused := harness.Command(t, "kvorum-node", restore...)
+	refused.Env = append(refused.Environ(), "KVORUM_NODE_JOIN="+c.URLs[1])
+	expectUsageError(t, harness.Background(t, refused), "set `peers = node-1=HOST:7000,")
+
+	harness.Run(t, "kvorum-node", restore...) // it would fail if the refused restore had written data
 	node.Restart("--join", c.URLs[1])
 	expectUsageError(t, node, "--join names an existing one")
 }

@@ -192,8 +192,9 @@ func TestLostMajority(t *testing.T) {
 		l.open(membershipGuide).replacing("node-1", "node-3", "node-4", name).follow(copySettings)
 	}
 	recovery.follow("4. Restore on the first node")
-	// With those settings unchanged, a restore warns. The survivor's address is foreign only on another machine.
-	const restore = `kvorum-node restore restore.backup --config joined.conf --data-dir trial 2>warnings
+	// With those settings unchanged, a restore fails, and with peers added it warns. The survivor's address is foreign only on another machine.
+	const restore = `if kvorum-node restore restore.backup --config joined.conf --data-dir trial; then false; fi
+		kvorum-node restore restore.backup --config joined.conf --data-dir trial --peers "$(hostname)=10.0.0.9:7000" 2>warnings
 		grep 'join or replaces' warnings
 		`
 	l.do("scp node-3:joined.conf .\n"+restore+"grep 'advertise is not' warnings", "node-1")

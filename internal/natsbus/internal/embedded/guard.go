@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -31,13 +32,16 @@ const (
 type Guard struct {
 	// Source provides this server's identity. It is nil for a server that announces no identity, and accepts every route.
 	Source identity.Source
-	// OnlyNodes is set for the peer bus.
+	// OnlyNodes is set for the peer bus, where the Guard also admits only one process for each name: see duplicates.go.
 	OnlyNodes bool
 
 	server   *Server
 	mu       sync.Mutex
 	uid      string              // this server's cluster UID at the time when g.contacts was recorded
 	contacts map[string]*contact // the refused servers of other clusters, by server id, which is new in each process
+	// duplicates has the names of the servers that were refused because another process had their name, by server id.
+	duplicates map[string]string
+	otherName  atomic.Bool // see CalledByOtherName
 }
 
 type contact struct {
@@ -55,12 +59,15 @@ func (g *Guard) permissions() *server.RoutePermissions {
 
 // registered checks a new route connection. It is called on that connection's goroutine.
 func (g *Guard) registered(id uint64) {
-	for _, r := range natsx.Routes(g.server.NATS) {
-		if r.GetID() == id {
-			g.check(r, true)
-		}
+	routes := slices.DeleteFunc(natsx.Routes(g.server.NATS), func(r natsx.Route) bool { return r.GetID() == id && !g.check(r, true) })
+	if g.OnlyNodes {
+		g.closeDuplicates(routes)
 	}
 }
+
+// CalledByOtherName reports whether a server with the cluster secret has tried to open a route under another NATS cluster name.
+// nats-server refuses such a server before it announces its identity.
+func (g *Guard) CalledByOtherName() bool { return g.otherName.Load() }
 
 // run repeats CheckRoutes until the server stops, because either end of a route may learn its cluster UID only later.
 func (g *Guard) run() {
@@ -110,6 +117,14 @@ func closeSocket(c server.ClientAuthentication) {
 	}
 }
 
+// hostOf returns the IP address of a route's other end, or "" if the route has closed.
+func hostOf(r natsx.Route) (host string) {
+	if address := r.RemoteAddress(); address != nil {
+		host, _, _ = net.SplitHostPort(address.String())
+	}
+	return host
+}
+
 // lock locks mu. It also forgets the refused servers that have expired, or that were recorded while this server had another
 // cluster UID.
 func (g *Guard) lock() {
@@ -125,10 +140,7 @@ func (g *Guard) lock() {
 
 // note records that a server's route was refused, and logs a warning the first time.
 func (g *Guard) note(r natsx.Route, other identity.Identity) {
-	c := &contact{identity.Contact{Identity: other, Name: r.RemoteName}, time.Now()}
-	if address := r.RemoteAddress(); address != nil {
-		c.Host, _, _ = net.SplitHostPort(address.String())
-	}
+	c := &contact{identity.Contact{Identity: other, Name: r.RemoteName, Host: hostOf(r)}, time.Now()}
 	g.lock()
 	defer g.mu.Unlock()
 	switch {

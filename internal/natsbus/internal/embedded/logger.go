@@ -19,6 +19,8 @@ type Log struct {
 	routeClosed func(remote string)
 	// routeRegistered, where set, is called with the id of a new route connection.
 	routeRegistered func(id uint64)
+	// otherClusterName, where set, is called when a route is refused for its NATS cluster name, after a valid login.
+	otherClusterName func()
 	// refused has the ids of the route connections that the Guard has refused. An id is removed when the NATS server logs its own
 	// error about that connection, which is suppressed.
 	refused sync.Map
@@ -76,6 +78,9 @@ func (l *Log) Fatalf(format string, v ...any) {
 // process.
 func (l *Log) Errorf(format string, v ...any) {
 	if id, ok := natsx.RouteOf(format); ok {
+		if l.otherClusterName != nil && natsx.OtherClusterName(format) {
+			l.otherClusterName()
+		}
 		if _, explained := l.refused.LoadAndDelete(id); explained {
 			return
 		}

@@ -36,7 +36,7 @@ func (a *RouteAuth) Check(c server.ClientAuthentication) bool {
 	if opts.Username != RouteUser || !a.Accept(opts.Password, func(secret string) string { return RoutePassword(a.Bus, secret) }) {
 		return false
 	}
-	if a.guard.refuses(opts.Name) { // close without an authorization error, so that neither server blames the secret
+	if a.guard.refuses(opts.Name) || a.guard.isDuplicate(opts.Name) { // close without an authorization error, so that neither server blames the secret
 		a.guard.refuse(c)
 		a.log.refused.Store(c.GetID(), true)
 		return false

@@ -78,6 +78,11 @@ func UnknownAccount(format string) bool {
 	return strings.HasSuffix(format, "Unknown account %q for remote subject %q")
 }
 
+// OtherClusterName reports whether an error is about a route that has logged in, but has another NATS cluster name.
+func OtherClusterName(text string) bool {
+	return strings.Contains(text, " - Rejecting connection, cluster name ")
+}
+
 var handshake = regexp.MustCompile(`(?s)^(?:(\S+) - [a-z]+:[0-9]+ - TLS (?:(leafnode|route) )?handshake error: |(websocket): TLS handshake error from (\S+): )(.*)`)
 
 // FailedHandshake reports whether a message is about a failed TLS handshake. listener is

@@ -26,6 +26,9 @@ func (b *Bus) remover() string { return cmp.Or(b.cfg.announced().UID, removedByA
 // Contacts returns the nodes of other clusters that were refused in the last seconds.
 func (b *Bus) Contacts() []identity.Contact { return b.server.Guard.Contacts() }
 
+// CalledByOtherCluster reports whether a node with this node's secret, but with another ClusterID, has tried to connect.
+func (b *Bus) CalledByOtherCluster() bool { return b.server.Guard.CalledByOtherName() }
+
 // Survey asks the peer buses at the given addresses for their identities. It yields only those that have cfg's secret. If cfg has
 // a ClusterID, it also leaves out those with a different ClusterID.
 func Survey(ctx context.Context, cfg Config, addresses []string) iter.Seq2[string, identity.Identity] {

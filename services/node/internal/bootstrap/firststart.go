@@ -19,7 +19,7 @@ import (
 const (
 	// askPeersEvery is how often a restored node asks the other initial members whether they have data.
 	askPeersEvery = 250 * time.Millisecond
-	// listenFor is how long a restored node that has nobody to ask listens for its former members, which dial it every second.
+	// listenFor is how long a node waits for running members to connect, which dial it every second.
 	listenFor = 3 * time.Second
 )
 
@@ -40,7 +40,7 @@ func AwaitEmptyPeers(ctx context.Context, data *cluster.Metadata, o Options) err
 	}
 	defer peers.Close()
 	if outsider.Alone() {
-		err = checkNoFormerMembers(ctx, outsider)
+		err = checkNoFormerMembers(ctx, outsider, peers)
 	} else {
 		err = awaitEmpty(ctx, outsider, peers, o)
 	}
@@ -62,13 +62,16 @@ func checkFirstStart(v *cluster.View, alone bool, join string) error {
 	return nil
 }
 
-// checkNoFormerMembers fails if the members of a cluster that this node has founded alone still run. Only nodes with the same
-// initial members and token can connect to the outsider's peer bus.
-func checkNoFormerMembers(ctx context.Context, outsider *cluster.View) error {
+// checkNoFormerMembers fails if members of this node's former cluster still call its peer address. Only those with the same initial
+// members and token can open a route. The others are known by their attempts, which count unless the operator has set the token
+// of a restored cluster: that token is meant to keep old nodes away.
+func checkNoFormerMembers(ctx context.Context, outsider *cluster.View, peers *cluster.Peers) error {
+	newToken := strings.HasPrefix(outsider.Token, cluster.RestoredTokenPrefix)
+	called := func() bool { return outsider.MetMember() || (!newToken && peers.CalledByOtherCluster()) }
 	listening, cancel := context.WithTimeout(ctx, listenFor)
 	defer cancel()
-	wait.Poll(listening, askPeersEvery, outsider.MetMember)
-	if outsider.MetMember() {
+	wait.Poll(listening, askPeersEvery, called)
+	if called() {
 		return svc.Usagef("this node was restored as a new cluster, but other members of its former cluster still run: to rejoin that cluster, " +
 			"start with an empty data directory, and with --join in place of --peers; to replace it, stop all its nodes, and start this node again")
 	}

@@ -36,9 +36,16 @@ type Options struct {
 }
 
 // Prepare returns when the node may open its data directory as a member, or as an initial member.
-func Prepare(ctx context.Context, v *cluster.View, o Options) error {
-	if _, m := badgerstore.Inspect(v.Options.DataDir); m.State == "" && o.Join == "" {
+func Prepare(ctx context.Context, v *cluster.View, o Options) (err error) {
+	_, m := badgerstore.Inspect(v.Options.DataDir)
+	if m.State == "" && o.Join == "" {
 		if err := v.AwaitOneCluster(ctx); err != nil {
+			return err
+		}
+	}
+	var ownAddress string
+	if m.State == "" && v.Admitted {
+		if ownAddress, err = askForOwnAddress(ctx, v); err != nil {
 			return err
 		}
 	}
@@ -53,7 +60,7 @@ func Prepare(ctx context.Context, v *cluster.View, o Options) error {
 		}
 	}
 	v.WarnIfForeign()
-	if err := v.CheckDuplicate(ctx); err != nil {
+	if err := v.CheckDuplicate(ctx, ownAddress); err != nil {
 		return err
 	}
 	return foundAlone(ctx, v, o.Set)

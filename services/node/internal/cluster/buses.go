@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/core/bus"
 	"github.com/kvorum/kvorum/internal/natsbus"
@@ -72,18 +73,20 @@ func (v *View) StartClients(login func(natsbus.Credentials) (natsbus.Client, err
 }
 
 // CheckDuplicate fails if another process runs as this member, with the same name or a copy of its data. Each process would get
-// the other's messages, and the member would acknowledge log entries that only one of the two processes has.
-func (v *View) CheckDuplicate(ctx context.Context) error {
+// the other's messages, and the member would acknowledge log entries that only one of the two processes has. It looks
+// at the member's known addresses, and at the one that the cluster has reported, which may be empty.
+func (v *View) CheckDuplicate(ctx context.Context, reported string) error {
 	me := v.PeerAddresses()[v.NodeID]
 	routeTLS, err := v.Options.routeTLS()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, v.Options.Timing.PeerCall()) // after a move, the old address may not answer
-	defer cancel()
 	as := natsbus.PeerConfig{Name: v.Name, ClusterID: v.ClusterID, Secret: v.Options.Secret, RouteTLS: routeTLS, Cluster: v}
-	for _, address := range []string{me.Address, me.Also} {
-		if address != "" && natsbus.Twin(ctx, as, address) {
+	for _, address := range slices.Compact([]string{reported, me.Address, me.Also}) {
+		ctx, cancel := context.WithTimeout(ctx, v.Options.Timing.PeerCall()) // after a move, the old address may not answer
+		found := address != "" && natsbus.Twin(ctx, as, address)
+		cancel()
+		if found {
 			return fmt.Errorf("another process is running as %s, at %s: stop it first, or start this one with another --name and an empty --data-dir", v.Name, address)
 		}
 	}

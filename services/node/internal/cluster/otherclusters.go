@@ -43,6 +43,20 @@ func (v *View) survey(ctx context.Context, clusterID uint64, addresses []string)
 	return natsbus.SurveyPeers(ctx, natsbus.PeerConfig{ClusterID: clusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}, addresses)
 }
 
+// ClusterRuns reports whether any other member answers, and already belongs to a cluster.
+func (v *View) ClusterRuns(ctx context.Context) bool {
+	var addresses []string
+	for _, m := range v.Others() {
+		addresses = append(addresses, m.PeerAddress)
+	}
+	for _, found := range v.survey(ctx, v.ClusterID, addresses) {
+		if found.UID != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // AwaitOneCluster blocks while the nodes in --peers belong to two different clusters. A node without data calls it before
 // connecting to the peer bus, because the node could otherwise take a member's place in the wrong cluster. It fails only when ctx
 // ends.
