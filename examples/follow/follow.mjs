@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { toKey, toSubject, unquote } from "./subjects.mjs";
 
 const servers = ["nats://127.0.0.1:4222", "nats://127.0.0.1:4223", "nats://127.0.0.1:4224"];
-const nc = await connect({ servers, maxReconnectAttempts: -1, pingInterval: 2000 });
+const nc = await connect({ servers, maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, pingInterval: 2000 });
 const prefix = toSubject("/db");
 const level = prefix.split(".").length;
 const queue = new EventEmitter();

@@ -14,6 +14,9 @@ type (
 // Connections lists the clients and leaf nodes of this server, except for in-process clients.
 func (b *ClientBus) Connections() []Connection { return b.logins.Connections.List() }
 
+// CredentialsOf returns what a connection has presented when it logged in, and whether it is still open.
+func (b *ClientBus) CredentialsOf(id uint64) (Credentials, bool) { return b.logins.CredentialsOf(id) }
+
 // Disconnect closes a connection, if it still exists, without an error message: the client
 // reconnects as after a network failure.
 func (b *ClientBus) Disconnect(id uint64) { b.logins.Connections.Disconnect(id) }

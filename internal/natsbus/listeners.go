@@ -105,6 +105,13 @@ func (d *Doors) allowedOrigins(listenHost string, port int) []string {
 	origins, hosts := slices.Clone(d.Origins), []string{"localhost", "127.0.0.1", "::1"}
 	if listenHost != "" && !net.ParseIP(listenHost).IsUnspecified() {
 		hosts = append(hosts, listenHost)
+	} else {
+		machine, _ := net.InterfaceAddrs() // without the list, those origins need --websocket-origins
+		for _, a := range machine {
+			if n, ok := a.(*net.IPNet); ok {
+				hosts = append(hosts, n.IP.String())
+			}
+		}
 	}
 	for _, host := range hosts {
 		address := net.JoinHostPort(host, strconv.Itoa(max(port, 0))) // a random port is negative, and matches no origin

@@ -82,9 +82,15 @@ func EnableUsers() *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_Enable{Enable: &kvpb.Switch{}}}
 }
 
-// DisableUsers disables authentication, so that every client may do everything.
+// DisableUsers disables authentication, so that every client that is admitted may do everything. The change is refused with
+// ErrBadRequest if protected mode would then close a listener to other machines: see ForceDisableUsers.
 func DisableUsers() *AuthChange {
 	return &AuthChange{Change: &kvpb.AuthChange_Disable{Disable: &kvpb.Switch{}}}
+}
+
+// ForceDisableUsers is like DisableUsers, but accepts that clients on other machines are locked out.
+func ForceDisableUsers() *AuthChange {
+	return &AuthChange{Change: &kvpb.AuthChange_Disable{Disable: &kvpb.Switch{Force: true}}}
 }
 
 // ChangeUsers applies changes of users and roles, in order and atomically. The nodes that the response lists in Behind have not

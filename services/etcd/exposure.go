@@ -81,19 +81,27 @@ func (c *Config) checkUser(auth *kvpb.AuthStatusResponse) error {
 	return svc.Usagef("every client of --listen %s would act as %q, the user of the gateway's NATS connection: %s", c.Listen, auth.GetUser(), ownLoginAdvice)
 }
 
-// followAuth keeps an exposed gateway informed of whether authentication is enabled, until ctx ends. It returns an error if the
-// gateway must stop.
+// followAuth keeps the gateway informed of whether authentication is enabled, until ctx ends. A gateway that is not exposed begins
+// to ask only when a proxy has forwarded a stranger. It returns an error if the gateway must stop.
 func (s *servers) followAuth(ctx context.Context, cfg *Config) error {
-	guard, warned := &s.calls.protection, false
-	for more := cfg.exposed(); more; more = wait.Idle(ctx, authInterval) {
+	guard, exposed, warned := s.calls.protection, cfg.exposed(), false
+	if !exposed {
+		select {
+		case <-guard.strangerCalled:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	for more := true; more; more = wait.Idle(ctx, authInterval) {
 		auth, err := guard.store.Client.AuthStatus(ctx)
 		if err != nil {
 			continue // calls fail too, or get the last answer
 		}
-		if err := cfg.checkUser(auth); err != nil {
+		if err := cfg.checkUser(auth); exposed && err != nil {
 			return err
 		}
 		guard.authEnabled.Store(auth.GetEnabled())
+		guard.authDisabled.Store(!auth.GetEnabled())
 		if !auth.GetEnabled() {
 			s.calls.streams.endIf(errProtected, guard.appliesTo)
 			if cfg.open != "" && !warned {

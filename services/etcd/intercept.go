@@ -33,7 +33,7 @@ type interceptor struct {
 	metrics    *metrics
 	clients    *clients.Registry
 	admission  admission
-	protection protection
+	protection *protection
 }
 
 // options are the gRPC server's. How many streams a connection has is not

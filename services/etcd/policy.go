@@ -38,7 +38,7 @@ func (c *Config) policy(name string) *kvpb.Policy {
 
 // reportPolicy regularly sends the gateway's settings (policy) to a node, until ctx ends. It is for a gateway that runs in its
 // own process.
-func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, address net.Addr) {
+func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, address net.Addr, guard *protection) {
 	host, _ := os.Hostname() // if this fails, the address alone names the gateway
 	var refused time.Time
 	var refusedOn uint64
@@ -47,7 +47,9 @@ func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, a
 		if connection == refusedOn && time.Since(refused) < refusedPolicyPause {
 			continue
 		}
-		_, err := clientStore{st}.Report(ctx, &kvpb.GatewayRequest{Id: id, Policy: cfg.policy(host + "/" + address.String())})
+		own := cfg.policy(host + "/" + address.String())
+		guard.report(own)
+		_, err := clientStore{st}.Report(ctx, &kvpb.GatewayRequest{Id: id, Policy: own})
 		switch api.KindOf(err) {
 		case api.KindBadRequest, api.KindPermissionDenied:
 			refused, refusedOn = time.Now(), connection

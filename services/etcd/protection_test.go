@@ -3,8 +3,10 @@ package etcd
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
@@ -110,6 +113,48 @@ func TestProtectedModeFollowsAuthentication(t *testing.T) {
 	must.Equal(t, text(put(withToken(ctx, "made-up"))), text(errProtected))
 	must.Equal(t, text(must.Err(watch.Recv())), text(errProtected))
 	must.Equal(t, text(put(root)), text(errProtected))
+}
+
+func TestProtectedModeFailsHealthChecks(t *testing.T) {
+	t.Parallel()
+	s := startStack(t)
+	address := "http://" + startFarGateway(t, s).Target()
+	for path, want := range map[string]int{"/health": 503, "/readyz": 503, "/livez": 200} {
+		code, body := must.HTTPGet(t, address+path)
+		must.Equal(t, code, want)
+		must.Equal(t, strings.Contains(body, protectedText), want != http.StatusOK)
+	}
+	addUsers(t, s.etcd)
+	enable(t, s.etcd)
+	waittest.Until(t, "health", func() bool {
+		code, _ := must.HTTPGet(t, address+"/health")
+		return code == http.StatusOK
+	})
+}
+
+func TestProtectedModeRefusesForwardedCalls(t *testing.T) {
+	t.Parallel()
+	s := startStack(t)
+	for _, header := range []string{"X-Forwarded-For", "Forwarded"} {
+		ctx := metadata.AppendToOutgoingContext(testContext(t), header, "192.0.2.9")
+		_, err := pb.NewKVClient(s.etcd.ActiveConnection()).Range(ctx, &pb.RangeRequest{Key: []byte("a")})
+		must.Equal(t, text(err), text(errProtected))
+
+		request := must.In(t).Get(http.NewRequestWithContext(testContext(t), http.MethodPost, "http://"+s.address+"/v3/kv/range", strings.NewReader(`{"key":"YQ=="}`)))
+		request.Header.Set(header, "192.0.2.9")
+		resp := must.In(t).Get(http.DefaultClient.Do(request))
+		body := must.In(t).Get(io.ReadAll(resp.Body))
+		must.OK(t, resp.Body.Close())
+		must.Equal(t, strings.Contains(string(body), protectedText), true)
+	}
+}
+
+func TestSidecarIsAStranger(t *testing.T) {
+	guard := protection{on: true}
+	for local, want := range map[string]bool{"127.0.0.1": false, "192.0.2.1": true} {
+		from := &peer.Peer{Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 6)}, LocalAddr: &net.TCPAddr{IP: net.ParseIP(local)}}
+		must.Equal(t, guard.appliesTo(peer.NewContext(t.Context(), from)), want)
+	}
 }
 
 func TestListenerIsNoWeakerThanTheNodes(t *testing.T) {

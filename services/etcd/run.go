@@ -120,7 +120,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if cfg.Node == nil {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
 		go tellReady(ctx, st, cfg.Logger)
-		go reportPolicy(ctx, cfg, st, s.calls.clients.ID(), l.Addr())
+		go reportPolicy(ctx, cfg, st, s.calls.clients.ID(), l.Addr(), s.calls.protection)
 	} else {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String())
 		l = descriptors.Limit(l, cfg.Logger)
@@ -183,7 +183,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.metrics = st, m
 	s.calls.leader.partitioned = cfg.Partitioned
-	s.calls.protection.store, s.calls.protection.on = st, cfg.exposed() && !cfg.AllowAnonymous
+	s.calls.protection = newProtection(&cfg, st)
 	s.calls.logins = authn.NewLogins(st)
 	s.calls.clients = newClients(st)
 	memory := budget.MemoryBytes()
@@ -195,7 +195,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	s.mixed = httpgrpc.New(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kv.Server{Store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
-	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, protection: &s.calls.protection, interval: cfg.ProgressInterval})
+	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, protection: s.calls.protection, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, maintenance.NewServer(st, cfg.Logger))
 	pb.RegisterAuthServer(s, authn.NewServer(st, cfg.Logger, cfg.Key != ""))
@@ -207,7 +207,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	if err != nil {
 		return nil, err
 	}
-	handler = uploads.LimitJSON(newTurns(fair.UploadBytes()), handler)
+	handler = uploads.LimitJSON(newTurns(fair.UploadBytes()), s.calls.protection.failHealth(handler))
 	s.http = newHTTPServer(s.mixed.Handler(s.calls.admission.responses.TrackJSON(handler)), cfg.Logger)
 	return s, nil
 }

@@ -130,7 +130,8 @@ type Config struct {
 	Version       string
 	Logger        *slog.Logger
 
-	newData bool // DataDir had no data when Run began
+	newData bool     // DataDir had no data when Run began
+	exposed []string // the result of findExposed when Run began
 }
 
 // Peer is a founding member.

@@ -17,9 +17,9 @@ func listenerFlags(fs *pflag.FlagSet, listeners *natsbus.Doors) (origins *string
 	return origins
 }
 
-// exposedListeners returns the client listeners that are not bound to a loopback address and require no client certificate, each
+// findExposed returns the client listeners that are not bound to a loopback address and require no client certificate, each
 // as "PROTOCOL ADDRESS".
-func (c *Config) exposedListeners() (exposed []string) {
+func (c *Config) findExposed() (exposed []string) {
 	if c.ClientCertAuth {
 		return nil
 	}

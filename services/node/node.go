@@ -106,6 +106,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	}
 	n.enforcer = authn.NewEnforcer(n.users, data.View, n.peers, n.clients)
 	n.usage = clients.Members{Ledger: clients.New(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
+	n.usage.Credentials, n.usage.Preview = n.clients.CredentialsOf, authenticator.Preview
 	n.clients.LimitConnections(n.usage.AdmitConnection)
 	n.clients.OnConnectionLimit(n.usage.RefusedConnection)
 	n.maintenance = maintenance.New(maintenance.Options{

@@ -21,6 +21,7 @@ func (n *Node) policy() *kvpb.Policy {
 	p := policy.New(policy.Node, n.data.Name, c.MayDiffer)
 	p.Standby = n.data.Standby()
 	policy.SetListener(p, c.Certs, c.AllowPlain, c.ClientCertAuth)
+	policy.SetProtected(p, c.protects())
 	if err := n.unsaved.Load(); err != nil && *err != nil {
 		policy.AddProblem(p, policy.CRLFile, "the revocation list cannot be saved",
 			fmt.Sprintf("A restart with an older list would admit revoked certificates until you correct this: %v.", *err))

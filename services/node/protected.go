@@ -20,11 +20,11 @@ func (c *Config) openListeners() []string {
 	if !c.AllowAnonymous {
 		return nil
 	}
-	return c.exposedListeners()
+	return c.exposed
 }
 
 // protects reports whether protected mode applies to any listener.
-func (c *Config) protects() bool { return !c.AllowAnonymous && len(c.exposedListeners()) > 0 }
+func (c *Config) protects() bool { return !c.AllowAnonymous && len(c.exposed) > 0 }
 
 // checkOpenCluster refuses to turn protected mode on in a cluster whose clients may rely on anonymous access. So a rolling
 // upgrade stops at its first node, instead of locking the clients out one node at a time.
@@ -37,8 +37,9 @@ func (c *Config) checkOpenCluster() error {
 		return nil
 	}
 	return svc.Usagef("this cluster has admitted anonymous clients at %s, which this release would lock out. "+
-		"Add `allow-anonymous = true` to the settings of every node and gateway (--allow-anonymous, or allowAnonymous=true in the Helm chart). "+
-		"To secure the cluster, finish the upgrade, run `kvorum auth enable`, and remove the setting", strings.Join(c.exposedListeners(), ", "))
+		"Add `allow-anonymous = true` to the settings of each node and gateway when you upgrade it, but not earlier, because 0.9.0 refuses "+
+		"that setting (--allow-anonymous, or allowAnonymous=true in the Helm chart). "+
+		"To secure the cluster, finish the upgrade, run `kvorum auth enable`, and remove the setting", strings.Join(c.exposed, ", "))
 }
 
 // recordProtected creates protectedMarker in a new data directory.

@@ -47,6 +47,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if _, m := badgerstore.Inspect(cfg.DataDir); m.State == rules.StateRestoring {
 		return errUnfinished
 	}
+	cfg.exposed = cfg.findExposed()
 	if err := cfg.checkOpenCluster(); err != nil {
 		return err
 	}

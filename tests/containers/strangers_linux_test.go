@@ -55,7 +55,7 @@ func TestClientsBeyondLoopback(t *testing.T) {
 		}
 
 		admin := []string{"exec", "-T", "node-1", "kvorum", "--ca-file", "/certs/ca.crt", "--secret-file", "/certs/cluster.secret"}
-		s.run(append(admin, "auth", "disable")...)
+		s.run(append(admin, "auth", "disable", "--force")...)
 		anonymous.Refused(t, stranger.Protected, p.clientPorts()...)
 	})
 }

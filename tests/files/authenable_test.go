@@ -1,13 +1,19 @@
 package files
 
 import (
+	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
 )
 
 func TestAuthEnableReplacesAnEarlierPassword(t *testing.T) {
@@ -52,4 +58,49 @@ func TestAuthEnableKeepsOnlyTheCallersCredentials(t *testing.T) {
 	r.run(0, "", append(secret, "user", "passwd", "root", "--no-password")...)
 	r.run(0, "", append(secret, "auth", "disable")...)
 	r.run(0, "authentication is enabled", "auth", "enable", "--nkey-file", "own.key")
+}
+
+// While authentication was disabled, anybody could make a user an administrator.
+func TestAuthEnableKeepsNoUnnamedAdministrator(t *testing.T) {
+	r := realm{single(t)}
+	r.write(tree{"given": "given\n"})
+	r.must(must.Err(r.client.ChangeUsers(r.ctx,
+		client.AddUser(&client.Login{Name: "guest", Password: "guest"}), client.GrantRole("guest", "root"),
+		client.AddUser(&client.Login{Name: "by-certificate"}), client.GrantRole("by-certificate", "root"),
+		client.AddUser(&client.Login{Name: "app", Password: "app"}))))
+	enable := []string{"auth", "enable", "--password-file", "given"}
+	r.unchanged(func() {
+		r.run(1, "and guest has it: nothing was changed", enable...)
+		r.run(1, "and guest has it", append(enable, "--dry-run")...)
+	})
+	r.run(0, "these users can log in: app (no role), by-certificate (root), guest (root)", append(enable, "--keep-admin", "guest")...)
+}
+
+func TestAuthEnableDryRunListsTheRefusedConnections(t *testing.T) {
+	r := realm{single(t)}
+	r.write(tree{"given": "given\n"})
+	r.must(must.Err(r.client.ChangeUsers(r.ctx, client.AddUser(&client.Login{Name: "app", Password: "right"}))))
+	for name, login := range map[string]nats.Option{
+		"right": nats.UserInfo("app", "right"), "new root": nats.UserInfo("root", "given"),
+		"wrong": nats.UserInfo("app", "wrong"), "old root": nats.UserInfo("root", "earlier"), "anonymous": nats.UserInfo("", ""),
+	} {
+		t.Cleanup(must.In(t).Get(nats.Connect(r.URLs[0], login, nats.Name("case "+name))).Close)
+	}
+	refusals := map[string]string{}
+	r.unchanged(func() {
+		r.Until("all passwords to be checked", func(context.Context) bool {
+			var resp kvpb.ClientsResponse
+			listed := harness.Run(t, "kvorum", "--server", r.URLs[0], "-o", "json", "auth", "enable", "--dry-run", "--password-file", filepath.Join(r.dir, "given"))
+			must.OK(t, kvjson.Unmarshal([]byte(listed), &resp))
+			clear(refusals)
+			for _, c := range resp.Connections {
+				if name, ours := strings.CutPrefix(c.Name, "case "); ours {
+					refusals[name] = c.Refusal
+				}
+			}
+			return !strings.Contains(listed, "the node was busy")
+		})
+	})
+	const invalid = "invalid user name or password"
+	must.DeepEqual(t, refusals, map[string]string{"wrong": invalid, "old root": invalid, "anonymous": "authentication is required"})
 }

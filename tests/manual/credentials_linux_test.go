@@ -8,7 +8,7 @@ func TestPasswordsAndRevocation(t *testing.T) {
 	guide.follow("Rotate a password", "Reset a lost root password")
 	l.do("kvorum put /db/primary 10.0.0.6", "admin")
 
-	guide.follow("1. Give every service the list", "2. Revoke")
+	guide.follow("1. Revoke")
 	// The page's check cannot tell a revocation from other failures to connect.
 	for _, name := range nodes {
 		l.do("while kvorum --server tls://"+addresses[name]+":4222 --cert-file certs/failover.crt --key-file certs/failover.key "+

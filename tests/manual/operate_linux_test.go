@@ -219,17 +219,3 @@ func (l *lab) installPackages(settings string) {
 func (l *lab) machinesGuide() map[string][]string {
 	return must.CodeBlocks(l.t, repository+"/docs/install/machines.md")
 }
-
-func TestSecuringARunningCluster(t *testing.T) {
-	l := newLab(t, "admin", "node-1", "node-2", "node-3")
-	l.installPackages(`echo "allow-anonymous = true" | tee -a /etc/kvorum/node.conf >>/etc/kvorum/etcd.conf`)
-	l.do("kvorum put /db/primary 10.0.0.6", "node-1")
-
-	anyNode := newMask(`, gateway 10.0.0.3:2379$`, "") // the gateway reports to the node that it is connected to
-	security := l.open("docs/operate/security.md", anyNode)
-	l.open(secureCluster).follow("The certificates")
-	security.follow("2. Certificates", "3. TLS", "4. Users")
-	// The fan-outs and the gateway work with their new settings, and the console has started.
-	l.do("kvorum --user alice --password-file alice.password watch /db/ --from 3 --limit 1", "admin")
-	l.do(`until kvorum-etcd --config /etc/kvorum/etcd.conf --check; do sleep 0.2; done; kill -0 $(</run/kvorum-console.pid)`, "node-3")
-}

@@ -32,7 +32,6 @@ func installWithRules(t *testing.T, joiner string) (*lab, *issuertest.Issuer) {
 	l.do("kvorum cert user thief; kvorum cert user nobody; kvorum cert revoke thief", "admin")
 	l.do(`scp admin:certs/crl.pem /etc/kvorum/
 		echo '`+issuer.Entry("ci")+`  keys-url: http://127.0.0.1:9000/keys' >/etc/kvorum/issuers.yaml
-		echo 'crl-file = /etc/kvorum/crl.pem' | tee -a /etc/kvorum/node.conf >>/etc/kvorum/watch.conf
 		printf 'issuers-file = /etc/kvorum/issuers.yaml\nnats-kv = true\n' >>/etc/kvorum/node.conf`, nodes...)
 	install.followRest()
 	l.do("for user in thief ci:job; do kvorum user add $user --no-password; kvorum user grant $user root; done; echo "+issuer.Token("job", nil)+" >token", "admin")

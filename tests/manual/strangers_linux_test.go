@@ -31,10 +31,12 @@ const (
 nats = tls://10.0.0.1:4222,tls://10.0.0.2:4222
 listen = 0.0.0.0:2379
 $(grep -E '^(cert|key|ca)-file' /etc/kvorum/node.conf | sed 'p; s/^/nats-/')
+crl-file = /etc/kvorum/crl.pem
 $(grep ^client-cert-auth /etc/kvorum/node.conf || echo may-differ = client-cert-auth)
 END
 		systemctl start kvorum-etcd`
 	enableAgain  = "(umask 077; echo a password >another); $kvorum auth enable --password-file another"
+	forceDisable = `$kvorum auth disable 2>&1 | grep 'protected mode would refuse.*node-'; $kvorum auth disable --force`
 	secureKvorum = "kvorum --secret-file /etc/kvorum/cluster.secret --ca-file /etc/kvorum/ca.crt --cert-file /etc/kvorum/node.crt --key-file /etc/kvorum/node.key"
 	// awaitNodes is repeated because a node that has just started refuses connections.
 	awaitNodes = `for node in node-1 node-2 node-3; do until $kvorum status --check --node $node; do sleep 0.2; done; done` + "\n"
@@ -48,6 +50,7 @@ func TestStrangers(t *testing.T) {
 		install       func(*lab)
 		secure        func(*lab) // enables authentication as the guide does
 		kvorum        string     // the command of an administrator on node-1
+		disable       string
 		tls           *tls.Config
 		withoutUsers  *regexp.Regexp
 		withUsers     *regexp.Regexp
@@ -61,6 +64,7 @@ func TestStrangers(t *testing.T) {
 				l.do("scp node-1:root.password .\n"+connect[1], "admin")
 			},
 			kvorum:       "kvorum --secret-file /etc/kvorum/cluster.secret",
+			disable:      forceDisable,
 			withoutUsers: stranger.Protected, withUsers: stranger.NoLogin,
 			checkRestored: checkWaysOut,
 		},
@@ -69,6 +73,7 @@ func TestStrangers(t *testing.T) {
 			secure:       enableSecure,
 			kvorum:       secureKvorum,
 			tls:          &tls.Config{InsecureSkipVerify: true},
+			disable:      "$kvorum auth disable", // clients with a certificate are still admitted
 			withoutUsers: stranger.NoCertificate, withUsers: stranger.NoCertificate,
 			checkRestored: func(*lab, stranger.Client) {},
 		},
@@ -77,6 +82,7 @@ func TestStrangers(t *testing.T) {
 			secure:       enableSecure,
 			kvorum:       secureKvorum,
 			tls:          &tls.Config{InsecureSkipVerify: true},
+			disable:      forceDisable,
 			withoutUsers: stranger.Protected, withUsers: stranger.NoLogin,
 			checkRestored: checkCertificateAdmits,
 		},
@@ -95,7 +101,7 @@ func TestStrangers(t *testing.T) {
 				{"secured", func() {
 					c.secure(l)
 				}, c.withUsers},
-				{"disabled", func() { l.do("$kvorum auth disable", "node-1") }, c.withoutUsers},
+				{"disabled", func() { l.do(c.disable, "node-1") }, c.withoutUsers},
 				{"secured again", func() { l.do(enableAgain, "node-1") }, c.withUsers},
 				{"restored without users", func() { l.restore("new.backup") }, c.withoutUsers},
 			} {

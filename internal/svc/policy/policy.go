@@ -102,6 +102,22 @@ func Check(p *kvpb.Policy) error {
 	return nil
 }
 
+// protectedListener is reported like a setting, but is not compared: programs may listen where they like.
+const protectedListener = "protected-listener"
+
+// SetProtected records whether a program has a listener beyond loopback to which protected mode applies.
+func SetProtected(p *kvpb.Policy, has bool) { SetIf(p, protectedListener, has) }
+
+// Protected returns the labels of the programs that have such a listener.
+func Protected(all []*kvpb.Policy) (labels []string) {
+	for _, p := range all {
+		if valueOf(p, protectedListener) != "" {
+			labels = append(labels, Label(p))
+		}
+	}
+	return labels
+}
+
 // Label names a program in a sentence.
 func Label(p *kvpb.Policy) string {
 	if p.Kind == Node {

@@ -6,6 +6,7 @@ package protected
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -19,10 +20,24 @@ func Flag(fs *pflag.FlagSet, allow *bool) {
 	fs.BoolVar(allow, "allow-anonymous", false, "while authentication is disabled, give full access to clients on other machines too; by default they need a client certificate or the cluster secret")
 }
 
-// Loopback reports whether a host:port is on the loopback interface, regardless of DNS.
-func Loopback(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
+// Loopback reports whether a listener for a host:port binds a loopback address. It resolves a name as net.Listen does.
+func Loopback(listen string) bool {
+	host, _, _ := net.SplitHostPort(listen)
+	bound, err := net.ResolveTCPAddr("tcp", net.JoinHostPort(host, "0"))
+	return err == nil && bound.IP.IsLoopback()
+}
+
+// Local reports whether both ends of a connection, each an IP address with a port, are on the loopback interface. The remote
+// address is not enough, because the sidecar of a service mesh connects from a loopback address to that of the pod.
+func Local(remote, local string) bool {
+	from, _ := netip.ParseAddrPort(remote) // the zero value is no loopback address
+	to, _ := netip.ParseAddrPort(local)
+	return from.Addr().IsLoopback() && to.Addr().IsLoopback()
+}
+
+// Forwarded reports whether a proxy has marked an HTTP request or a gRPC call as another client's. values returns a header's values.
+func Forwarded(values func(name string) []string) bool {
+	return len(values("x-forwarded-for")) > 0 || len(values("forwarded")) > 0
 }
 
 // RequiresTLS reports whether the scheme of any of the comma-separated NATS URLs requires TLS.

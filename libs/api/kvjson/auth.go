@@ -90,8 +90,8 @@ func (f fields) authChange(m proto.Message) bool {
 	case *kvpb.RolePermission:
 		f.string("role", &m.Role, always)
 		message(f, "permission", &m.Permission)
-	// The only field of a Switch, the key that signs tokens, is set by the server.
-	case *kvpb.Switch:
+	case *kvpb.Switch: // its other field, the key that signs tokens, is set by the server
+		f.bool("force", &m.Force, filled)
 	default:
 		return false
 	}

@@ -22,6 +22,11 @@ func (f fields) clients(m proto.Message) bool {
 	case *kvpb.ClientsRequest:
 		f.int64("limit", &m.Limit, filled)
 		f.string("user", &m.User, filled)
+		f.bool("plain", &m.Plain, filled)
+		message(f, "refused", &m.Refused)
+	case *kvpb.RootLogin:
+		f.bytes("password_hash", &m.PasswordHash, filled)
+		f.strings("nkeys", &m.Nkeys, filled)
 	case *kvpb.ClientsResponse:
 		messages(f, "users", &m.Users, always)
 		messages(f, "connections", &m.Connections, always)
@@ -44,6 +49,8 @@ func (f fields) clients(m proto.Message) bool {
 		f.string("kind", &m.Kind, always)
 		f.string("address", &m.Address, always)
 		f.string("name", &m.Name, filled)
+		f.string("transport", &m.Transport, filled)
+		f.string("refusal", &m.Refusal, filled)
 		f.millis("age", &m.AgeMillis, always)
 		message(f, "usage", &m.Usage)
 	case *kvpb.DisconnectRequest:

@@ -780,8 +780,10 @@ func (x *RolePermission) GetPermission() *Permission {
 }
 
 type Switch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TokenKey      []byte                 `protobuf:"bytes,1,opt,name=token_key,json=tokenKey,proto3" json:"token_key,omitempty"` // what tokens are signed with: chosen by the server
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	TokenKey []byte                 `protobuf:"bytes,1,opt,name=token_key,json=tokenKey,proto3" json:"token_key,omitempty"` // what tokens are signed with: chosen by the server
+	// For disable: also if protected mode then refuses the clients on other machines. It does not enter the log.
+	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,6 +823,13 @@ func (x *Switch) GetTokenKey() []byte {
 		return x.TokenKey
 	}
 	return nil
+}
+
+func (x *Switch) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type AuthChangeResponse struct {
@@ -1313,9 +1322,10 @@ const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x125\n" +
 	"\n" +
 	"permission\x18\x02 \x01(\v2\x15.kvorum.v1.PermissionR\n" +
-	"permission\"%\n" +
+	"permission\";\n" +
 	"\x06Switch\x12\x1b\n" +
-	"\ttoken_key\x18\x01 \x01(\fR\btokenKey\"k\n" +
+	"\ttoken_key\x18\x01 \x01(\fR\btokenKey\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"k\n" +
 	"\x12AuthChangeResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12#\n" +
 	"\rauth_revision\x18\x02 \x01(\x04R\fauthRevision\x12\x16\n" +

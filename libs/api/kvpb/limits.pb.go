@@ -157,9 +157,12 @@ func (x *UserLimits) GetLimits() *Limits {
 
 // ClientsRequest asks all nodes what their clients cost during the next second.
 type ClientsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Limit         int64                  `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"` // of users, and of connections; 0: 100
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`    // only this user
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Limit int64                  `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"` // of users, and of connections; 0: 100
+	User  string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`    // only this user
+	Plain bool                   `protobuf:"varint,3,opt,name=plain,proto3" json:"plain,omitempty"` // only the connections without TLS
+	// Only the connections that could not log in if authentication were enabled with this login for root.
+	Refused       *RootLogin `protobuf:"bytes,4,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +211,73 @@ func (x *ClientsRequest) GetUser() string {
 	return ""
 }
 
+func (x *ClientsRequest) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
+func (x *ClientsRequest) GetRefused() *RootLogin {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+// RootLogin has the ways in which root can log in.
+type RootLogin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	PasswordHash  []byte                 `protobuf:"bytes,1,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"` // bcrypt; empty: no password
+	Nkeys         []string               `protobuf:"bytes,2,rep,name=nkeys,proto3" json:"nkeys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RootLogin) Reset() {
+	*x = RootLogin{}
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RootLogin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RootLogin) ProtoMessage() {}
+
+func (x *RootLogin) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RootLogin.ProtoReflect.Descriptor instead.
+func (*RootLogin) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RootLogin) GetPasswordHash() []byte {
+	if x != nil {
+		return x.PasswordHash
+	}
+	return nil
+}
+
+func (x *RootLogin) GetNkeys() []string {
+	if x != nil {
+		return x.Nkeys
+	}
+	return nil
+}
+
 type ClientsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Users         []*UserUsage           `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`             // the most expensive first
@@ -219,7 +289,7 @@ type ClientsResponse struct {
 
 func (x *ClientsResponse) Reset() {
 	*x = ClientsResponse{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -231,7 +301,7 @@ func (x *ClientsResponse) String() string {
 func (*ClientsResponse) ProtoMessage() {}
 
 func (x *ClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -244,7 +314,7 @@ func (x *ClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientsResponse.ProtoReflect.Descriptor instead.
 func (*ClientsResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ClientsResponse) GetUsers() []*UserUsage {
@@ -285,7 +355,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +367,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +380,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{4}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Usage) GetRequests() int64 {
@@ -367,7 +437,7 @@ type UserUsage struct {
 
 func (x *UserUsage) Reset() {
 	*x = UserUsage{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[5]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -379,7 +449,7 @@ func (x *UserUsage) String() string {
 func (*UserUsage) ProtoMessage() {}
 
 func (x *UserUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[5]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -392,7 +462,7 @@ func (x *UserUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserUsage.ProtoReflect.Descriptor instead.
 func (*UserUsage) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{5}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UserUsage) GetName() string {
@@ -432,13 +502,15 @@ type ConnectionUsage struct {
 	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"` // chosen by the client
 	AgeMillis     int64                  `protobuf:"varint,6,opt,name=age_millis,json=ageMillis,proto3" json:"age_millis,omitempty"`
 	Usage         *Usage                 `protobuf:"bytes,7,opt,name=usage,proto3" json:"usage,omitempty"`
+	Transport     string                 `protobuf:"bytes,20,opt,name=transport,proto3" json:"transport,omitempty"` // tls or plain; empty from releases up to 0.10.0
+	Refusal       string                 `protobuf:"bytes,21,opt,name=refusal,proto3" json:"refusal,omitempty"`     // why it could not log in: see ClientsRequest.refused
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConnectionUsage) Reset() {
 	*x = ConnectionUsage{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[6]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +522,7 @@ func (x *ConnectionUsage) String() string {
 func (*ConnectionUsage) ProtoMessage() {}
 
 func (x *ConnectionUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[6]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +535,7 @@ func (x *ConnectionUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionUsage.ProtoReflect.Descriptor instead.
 func (*ConnectionUsage) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{6}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ConnectionUsage) GetId() string {
@@ -515,6 +587,20 @@ func (x *ConnectionUsage) GetUsage() *Usage {
 	return nil
 }
 
+func (x *ConnectionUsage) GetTransport() string {
+	if x != nil {
+		return x.Transport
+	}
+	return ""
+}
+
+func (x *ConnectionUsage) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 // DisconnectRequest closes a connection.
 type DisconnectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -525,7 +611,7 @@ type DisconnectRequest struct {
 
 func (x *DisconnectRequest) Reset() {
 	*x = DisconnectRequest{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[7]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +623,7 @@ func (x *DisconnectRequest) String() string {
 func (*DisconnectRequest) ProtoMessage() {}
 
 func (x *DisconnectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[7]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,7 +636,7 @@ func (x *DisconnectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{7}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DisconnectRequest) GetId() string {
@@ -568,7 +654,7 @@ type DisconnectResponse struct {
 
 func (x *DisconnectResponse) Reset() {
 	*x = DisconnectResponse{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[8]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +666,7 @@ func (x *DisconnectResponse) String() string {
 func (*DisconnectResponse) ProtoMessage() {}
 
 func (x *DisconnectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[8]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +679,7 @@ func (x *DisconnectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{8}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{9}
 }
 
 // GatewayRequest is an etcd gateway's report about its clients, once a second while it has any.
@@ -614,7 +700,7 @@ type GatewayRequest struct {
 
 func (x *GatewayRequest) Reset() {
 	*x = GatewayRequest{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[9]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +712,7 @@ func (x *GatewayRequest) String() string {
 func (*GatewayRequest) ProtoMessage() {}
 
 func (x *GatewayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[9]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +725,7 @@ func (x *GatewayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewayRequest.ProtoReflect.Descriptor instead.
 func (*GatewayRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{9}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GatewayRequest) GetId() string {
@@ -717,7 +803,7 @@ type RevocationsPage struct {
 
 func (x *RevocationsPage) Reset() {
 	*x = RevocationsPage{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +815,7 @@ func (x *RevocationsPage) String() string {
 func (*RevocationsPage) ProtoMessage() {}
 
 func (x *RevocationsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[10]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +828,7 @@ func (x *RevocationsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationsPage.ProtoReflect.Descriptor instead.
 func (*RevocationsPage) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{10}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RevocationsPage) GetDigest() string {
@@ -778,7 +864,7 @@ type Throttled struct {
 
 func (x *Throttled) Reset() {
 	*x = Throttled{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +876,7 @@ func (x *Throttled) String() string {
 func (*Throttled) ProtoMessage() {}
 
 func (x *Throttled) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[11]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +889,7 @@ func (x *Throttled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Throttled.ProtoReflect.Descriptor instead.
 func (*Throttled) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{11}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Throttled) GetUser() string {
@@ -838,7 +924,7 @@ type GatewayResponse struct {
 
 func (x *GatewayResponse) Reset() {
 	*x = GatewayResponse{}
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[12]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +936,7 @@ func (x *GatewayResponse) String() string {
 func (*GatewayResponse) ProtoMessage() {}
 
 func (x *GatewayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_limits_proto_msgTypes[12]
+	mi := &file_libs_api_kvpb_limits_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +949,7 @@ func (x *GatewayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewayResponse.ProtoReflect.Descriptor instead.
 func (*GatewayResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{12}
+	return file_libs_api_kvpb_limits_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GatewayResponse) GetAuthRevision() uint64 {
@@ -902,10 +988,15 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\n" +
 	"UserLimits\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12)\n" +
-	"\x06limits\x18\x02 \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\":\n" +
+	"\x06limits\x18\x02 \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"\x80\x01\n" +
 	"\x0eClientsRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x12\n" +
-	"\x04user\x18\x02 \x01(\tR\x04user\"\x9b\x01\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x14\n" +
+	"\x05plain\x18\x03 \x01(\bR\x05plain\x12.\n" +
+	"\arefused\x18\x04 \x01(\v2\x14.kvorum.v1.RootLoginR\arefused\"F\n" +
+	"\tRootLogin\x12#\n" +
+	"\rpassword_hash\x18\x01 \x01(\fR\fpasswordHash\x12\x14\n" +
+	"\x05nkeys\x18\x02 \x03(\tR\x05nkeys\"\x9b\x01\n" +
 	"\x0fClientsResponse\x12*\n" +
 	"\x05users\x18\x01 \x03(\v2\x14.kvorum.v1.UserUsageR\x05users\x12<\n" +
 	"\vconnections\x18\x02 \x03(\v2\x1a.kvorum.v1.ConnectionUsageR\vconnections\x12\x1e\n" +
@@ -924,7 +1015,7 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vconnections\x18\x02 \x01(\x03R\vconnections\x12&\n" +
 	"\x05usage\x18\x03 \x01(\v2\x10.kvorum.v1.UsageR\x05usage\x12)\n" +
-	"\x06limits\x18\x04 \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"\xbe\x01\n" +
+	"\x06limits\x18\x04 \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"\xf6\x01\n" +
 	"\x0fConnectionUsage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -933,7 +1024,9 @@ const file_libs_api_kvpb_limits_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"age_millis\x18\x06 \x01(\x03R\tageMillis\x12&\n" +
-	"\x05usage\x18\a \x01(\v2\x10.kvorum.v1.UsageR\x05usage\"#\n" +
+	"\x05usage\x18\a \x01(\v2\x10.kvorum.v1.UsageR\x05usage\x12\x1c\n" +
+	"\ttransport\x18\x14 \x01(\tR\ttransport\x12\x18\n" +
+	"\arefusal\x18\x15 \x01(\tR\arefusal\"#\n" +
 	"\x11DisconnectRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x14\n" +
 	"\x12DisconnectResponse\"\xef\x02\n" +
@@ -972,41 +1065,43 @@ func file_libs_api_kvpb_limits_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_limits_proto_rawDescData
 }
 
-var file_libs_api_kvpb_limits_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_libs_api_kvpb_limits_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_libs_api_kvpb_limits_proto_goTypes = []any{
 	(*Limits)(nil),             // 0: kvorum.v1.Limits
 	(*UserLimits)(nil),         // 1: kvorum.v1.UserLimits
 	(*ClientsRequest)(nil),     // 2: kvorum.v1.ClientsRequest
-	(*ClientsResponse)(nil),    // 3: kvorum.v1.ClientsResponse
-	(*Usage)(nil),              // 4: kvorum.v1.Usage
-	(*UserUsage)(nil),          // 5: kvorum.v1.UserUsage
-	(*ConnectionUsage)(nil),    // 6: kvorum.v1.ConnectionUsage
-	(*DisconnectRequest)(nil),  // 7: kvorum.v1.DisconnectRequest
-	(*DisconnectResponse)(nil), // 8: kvorum.v1.DisconnectResponse
-	(*GatewayRequest)(nil),     // 9: kvorum.v1.GatewayRequest
-	(*RevocationsPage)(nil),    // 10: kvorum.v1.RevocationsPage
-	(*Throttled)(nil),          // 11: kvorum.v1.Throttled
-	(*GatewayResponse)(nil),    // 12: kvorum.v1.GatewayResponse
-	(*Policy)(nil),             // 13: kvorum.v1.Policy
+	(*RootLogin)(nil),          // 3: kvorum.v1.RootLogin
+	(*ClientsResponse)(nil),    // 4: kvorum.v1.ClientsResponse
+	(*Usage)(nil),              // 5: kvorum.v1.Usage
+	(*UserUsage)(nil),          // 6: kvorum.v1.UserUsage
+	(*ConnectionUsage)(nil),    // 7: kvorum.v1.ConnectionUsage
+	(*DisconnectRequest)(nil),  // 8: kvorum.v1.DisconnectRequest
+	(*DisconnectResponse)(nil), // 9: kvorum.v1.DisconnectResponse
+	(*GatewayRequest)(nil),     // 10: kvorum.v1.GatewayRequest
+	(*RevocationsPage)(nil),    // 11: kvorum.v1.RevocationsPage
+	(*Throttled)(nil),          // 12: kvorum.v1.Throttled
+	(*GatewayResponse)(nil),    // 13: kvorum.v1.GatewayResponse
+	(*Policy)(nil),             // 14: kvorum.v1.Policy
 }
 var file_libs_api_kvpb_limits_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.UserLimits.limits:type_name -> kvorum.v1.Limits
-	5,  // 1: kvorum.v1.ClientsResponse.users:type_name -> kvorum.v1.UserUsage
-	6,  // 2: kvorum.v1.ClientsResponse.connections:type_name -> kvorum.v1.ConnectionUsage
-	4,  // 3: kvorum.v1.UserUsage.usage:type_name -> kvorum.v1.Usage
-	0,  // 4: kvorum.v1.UserUsage.limits:type_name -> kvorum.v1.Limits
-	4,  // 5: kvorum.v1.ConnectionUsage.usage:type_name -> kvorum.v1.Usage
-	5,  // 6: kvorum.v1.GatewayRequest.users:type_name -> kvorum.v1.UserUsage
-	6,  // 7: kvorum.v1.GatewayRequest.connections:type_name -> kvorum.v1.ConnectionUsage
-	11, // 8: kvorum.v1.GatewayRequest.throttled:type_name -> kvorum.v1.Throttled
-	13, // 9: kvorum.v1.GatewayRequest.policy:type_name -> kvorum.v1.Policy
-	10, // 10: kvorum.v1.GatewayRequest.revocations:type_name -> kvorum.v1.RevocationsPage
-	10, // 11: kvorum.v1.GatewayResponse.revocations:type_name -> kvorum.v1.RevocationsPage
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	3,  // 1: kvorum.v1.ClientsRequest.refused:type_name -> kvorum.v1.RootLogin
+	6,  // 2: kvorum.v1.ClientsResponse.users:type_name -> kvorum.v1.UserUsage
+	7,  // 3: kvorum.v1.ClientsResponse.connections:type_name -> kvorum.v1.ConnectionUsage
+	5,  // 4: kvorum.v1.UserUsage.usage:type_name -> kvorum.v1.Usage
+	0,  // 5: kvorum.v1.UserUsage.limits:type_name -> kvorum.v1.Limits
+	5,  // 6: kvorum.v1.ConnectionUsage.usage:type_name -> kvorum.v1.Usage
+	6,  // 7: kvorum.v1.GatewayRequest.users:type_name -> kvorum.v1.UserUsage
+	7,  // 8: kvorum.v1.GatewayRequest.connections:type_name -> kvorum.v1.ConnectionUsage
+	12, // 9: kvorum.v1.GatewayRequest.throttled:type_name -> kvorum.v1.Throttled
+	14, // 10: kvorum.v1.GatewayRequest.policy:type_name -> kvorum.v1.Policy
+	11, // 11: kvorum.v1.GatewayRequest.revocations:type_name -> kvorum.v1.RevocationsPage
+	11, // 12: kvorum.v1.GatewayResponse.revocations:type_name -> kvorum.v1.RevocationsPage
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_limits_proto_init() }
@@ -1021,7 +1116,7 @@ func file_libs_api_kvpb_limits_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_limits_proto_rawDesc), len(file_libs_api_kvpb_limits_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -6,6 +6,7 @@ import re
 import socket
 import ssl
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -202,3 +203,17 @@ def test_connecting_and_the_greeting_each_have_their_own_timeout(monkeypatch: py
             await connection.open("", {}, 6 * _connection.TICK)
 
     asyncio.run(connect())
+
+
+def test_protected_mode_is_reported_at_once() -> None:
+    def refuse() -> None:
+        with server.accept()[0] as peer, peer.makefile("rb") as lines:
+            peer.sendall(b'INFO {"max_payload":1048576,"headers":true}\r\n')
+            while lines.readline() not in (b"PING\r\n", b""):
+                pass
+            peer.sendall(b"-ERR 'protected mode: enable authentication (authorization violation)'\r\n")
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=refuse, daemon=True).start()
+        with pytest.raises(kvorum.PermissionDenied, match=r"protected mode: enable authentication$"):
+            kvorum.connect(f"127.0.0.1:{server.getsockname()[1]}", timeout=PATIENCE)

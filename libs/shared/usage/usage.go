@@ -43,6 +43,23 @@ const (
 	KindConsumer = "consumer"
 )
 
+// The transports of connections.
+const (
+	TransportTLS   = "tls"
+	TransportPlain = "plain"
+)
+
+// Transport returns the transport of a connection.
+func Transport(hasTLS bool) string {
+	if hasTLS {
+		return TransportTLS
+	}
+	return TransportPlain
+}
+
+// NotChecked begins the refusal of a connection of which nobody knows whether it could log in.
+const NotChecked = "not checked: "
+
 // cost ranks a user or connection. One request per second weighs as much as 4 KiB per second, or as ten watches or leases.
 func cost(u *kvpb.Usage) float64 {
 	return float64(u.GetRequests()) + float64(u.GetReceivedBytes()+u.GetSentBytes())/4096 + float64(u.GetWatches()+u.GetLeases())/10
@@ -135,7 +152,7 @@ func checkReport(r *kvpb.GatewayRequest) error {
 		if host, _, _ := SplitID(c.Id); host != r.Id {
 			return api.Errorf(api.KindBadRequest, "the id of a connection must be that of its gateway, a colon and a number")
 		}
-		longest = max(longest, len(c.User), len(c.Kind), len(c.Address), len(c.Name))
+		longest = max(longest, len(c.User), len(c.Kind), len(c.Address), len(c.Name), len(c.Transport), len(c.Refusal))
 	}
 	if longest > TextBytesMax {
 		return api.Errorf(api.KindTooLarge, "a text in the report has more than %d bytes", TextBytesMax)

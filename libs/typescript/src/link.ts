@@ -128,7 +128,7 @@ export class Link {
         return [server, new Connection(transport, (now() - began) / 2)]; // A handshake takes at least two round trips.
       } catch (cause) {
         signal.throwIfAborted();
-        const error = login ? explain(server, cause) : new KvorumError("unavailable", `getting the credentials failed: ${messageOf(cause)}`, { cause });
+        const error = login ? explain(server, cause, this.inbox !== "") : new KvorumError("unavailable", `getting the credentials failed: ${messageOf(cause)}`, { cause });
         if (hasKind(error, "login_failed")) this.#refusedSince = Math.min(this.#refusedSince, now());
         // That one server refuses the client says more than that others are down.
         const all = [...this.#failures.set(server.url, error).values()];
@@ -185,9 +185,13 @@ function isTimeout(cause: unknown): boolean {
   return cause instanceof Error && cause.name === "TimeoutError";
 }
 
-function explain({ url }: Server, cause: unknown): KvorumError {
+function explain({ url }: Server, cause: unknown, wasConnected: boolean): KvorumError {
   const message = messageOf(cause);
   if (hasKind(cause, "closed")) return cause as KvorumError;
+  const refusal = /protected mode: .*?(?= \(authorization violation\)|'|$)/.exec(message);
+  if (refusal) { // Watches outlast protected mode, so it is only an outage for a client that was connected.
+    return new KvorumError(wasConnected ? "unavailable" : "permission_denied", `${url}: ${refusal[0]}`, { cause });
+  }
   if (/authorization violation/i.test(message)) {
     // Ports for connections between servers refuse every client in the same words.
     const advice = "check the user, password, token, key or certificate, and that this is the port for clients";

@@ -129,3 +129,13 @@ test("closing does not wait for a server that has stopped reading", { timeout: P
   t.mock.method(globalThis, "setTimeout", (callback, delay) => (delay > TICK ? undefined : setTimeout(callback, delay)));
   await nats.close(); // It never ends if it waits for more than a tick.
 });
+
+test("protected mode is reported at once", async (t) => {
+  const address = await listen(t, (socket) => {
+    socket.write('INFO {"max_payload":1048576,"headers":true}\r\n');
+    createInterface(socket).on("error", () => undefined).on("line", (line) => {
+      if (line === "PING") socket.end("-ERR 'protected mode: enable authentication (authorization violation)'\r\n");
+    });
+  });
+  await assert.rejects(connect(address, { timeout: PATIENCE }), { kind: "permission_denied", message: /protected mode: enable authentication$/ });
+});

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/nats-io/nkeys"
@@ -89,6 +90,11 @@ func (r *Request) PlanAuth() (err error) {
 	ask := r.Ask.(*kvpb.AuthChangeRequest)
 	for _, l := range Logins(ask) {
 		l.CurrentPassword = ""
+	}
+	for _, c := range ask.Changes {
+		if s := cmp.Or(c.GetEnable(), c.GetDisable()); s != nil {
+			s.Force = false // nodes of earlier releases do not know the field
+		}
 	}
 	public := &command.Command{Op: &command.Command_Auth{Auth: withoutSecrets(ask)}}
 	if _, err = command.Encode(public, r.MsgID, ""); err != nil {

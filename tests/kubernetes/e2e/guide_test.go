@@ -39,7 +39,7 @@ func testGuide(t *testing.T, c *cluster) {
 	follow("Connect")
 	const stranger = "kubectl exec kvorum-0 -- kvorum --user nobody:x get /saved" // accepted while authentication is disabled
 	sh.fails(stranger, "login_failed")
-	sh.run(kvorum + "auth disable") // so that the backup has no authentication
+	sh.run(kvorum + "auth disable --force") // so that the backup has no authentication
 	sh.run(kvorum + "put /saved before-authentication")
 	follow("Back up")
 	sh.run("kvorum snapshot status local.backup")

@@ -23,7 +23,7 @@ const inboxesMax = 8
 type Traffic struct {
 	ID            uint64
 	Principal     string // empty for an anonymous connection
-	Leaf          bool
+	Leaf, TLS     bool
 	Address, Name string
 	Start         time.Time
 
@@ -45,7 +45,7 @@ func (t *Table) Traffic(account string, subscriptions bool) (all []Traffic) {
 			continue
 		}
 		one := Traffic{
-			ID: c.Cid, Address: net.JoinHostPort(c.IP, strconv.Itoa(c.Port)), Name: c.Name, Start: c.Start,
+			ID: c.Cid, Address: net.JoinHostPort(c.IP, strconv.Itoa(c.Port)), Name: c.Name, Start: c.Start, TLS: c.TLSVersion != "",
 			Messages: c.InMsgs, ReceivedBytes: c.InBytes, SentBytes: c.OutBytes,
 		}
 		one.Principal, one.Leaf = accounts.Principal(c.Account)

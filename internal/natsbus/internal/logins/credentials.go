@@ -1,14 +1,17 @@
 package logins
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/base64"
+	"net"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
 
+	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -25,10 +28,23 @@ type Credentials struct {
 	Proven string
 }
 
+// CredentialsOf returns what the client or leaf node with a connection id has presented, and whether it is still connected.
+func (l *Logins) CredentialsOf(id uint64) (proof Credentials, open bool) {
+	c := cmp.Or(l.srv.GetClient(id), l.srv.GetLeafNode(id))
+	if c == nil {
+		return proof, false
+	}
+	from := c.RemoteAddress()
+	if from == nil {
+		return proof, false
+	}
+	return l.credentials(c, from), true
+}
+
 // credentials extracts the credentials from a client's CONNECT and TLS handshake.
-func (l *Logins) credentials(c server.ClientAuthentication) Credentials {
-	opts := c.GetOpts()
-	proof := Credentials{User: opts.Username, Password: opts.Password, Token: opts.Token, Address: c.RemoteAddress().String()}
+func (l *Logins) credentials(c server.ClientAuthentication, from net.Addr) Credentials {
+	opts := natsx.Options(c)
+	proof := Credentials{User: opts.Username, Password: opts.Password, Token: opts.Token, Address: from.String()}
 	if opts.Nkey != "" && signed(opts.Nkey, opts.Sig, c.GetNonce()) {
 		proof.Nkey = opts.Nkey
 	}

@@ -129,7 +129,7 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 		return false
 	}
 	<-l.prepared
-	proof := l.credentials(c)
+	proof := l.credentials(c, from)
 	for range loginAttempts {
 		revision := l.revised()
 		client, err := l.ask(proof)

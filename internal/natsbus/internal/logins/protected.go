@@ -3,6 +3,7 @@ package logins
 import (
 	"errors"
 	"net"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -10,10 +11,14 @@ import (
 	"github.com/kvorum/kvorum/libs/shared/usage"
 )
 
-// errProtected is not one of NATS's authorization errors. So stock clients print it, and those that were connected keep
-// reconnecting until authentication is enabled.
+// errProtected is the refusal of protected mode. Only nats.js needs usage.ProtectedModeSuffix, without which it would ignore the
+// error and wait for its timeout. nats.go and nats.c look for those words at the start, so they print this text and keep reconnecting.
 var errProtected = errors.New(usage.ProtectedMode + "authentication is disabled, so this node admits only loopback clients: " +
-	"run `kvorum auth enable --secret-file FILE`, or start the nodes with --allow-anonymous")
+	"run `kvorum auth enable --secret-file FILE`, or start the nodes with --allow-anonymous" + usage.ProtectedModeSuffix)
+
+// refusalDelay is how long a refused connection stays open. nats.js writes CONNECT and PING separately, and would report only a
+// broken pipe if the socket closed in between.
+const refusalDelay = 20 * time.Millisecond
 
 // mayBeAnonymous reports whether a client may have the full access that there is while authentication is disabled.
 func (l *Logins) mayBeAnonymous(c server.ClientAuthentication, proof Credentials) bool {
@@ -23,12 +28,19 @@ func (l *Logins) mayBeAnonymous(c server.ClientAuthentication, proof Credentials
 	if state := c.GetTLSConnectionState(); state != nil && len(state.VerifiedChains) > 0 {
 		return true
 	}
-	from, ok := c.RemoteAddress().(*net.TCPAddr)
-	return ok && from.IP.IsLoopback()
+	// The sidecar of a service mesh connects from a loopback address too, but to the address of the pod.
+	socket := natsx.Socket(c)
+	return socket != nil && isLoopback(socket.RemoteAddr()) && isLoopback(socket.LocalAddr()) && !natsx.Forwarded(c)
+}
+
+func isLoopback(address net.Addr) bool {
+	tcp, ok := address.(*net.TCPAddr)
+	return ok && tcp.IP.IsLoopback()
 }
 
 // refuseAnonymous tells a client, and now and then the log, why the client is not admitted.
 func (l *Logins) refuseAnonymous(c server.ClientAuthentication, address string) {
 	natsx.QueueError(c, errProtected)
 	l.protectedLog.Do(func() { l.srv.Warnf("refused the client at %s: %v", address, errProtected) })
+	time.Sleep(refusalDelay)
 }

@@ -21,3 +21,18 @@ func DropTokenAsUser(c server.ClientAuthentication) {
 		}
 	})
 }
+
+// Options returns a copy of what a client has sent in its last CONNECT. It may be called on any goroutine.
+func Options(c server.ClientAuthentication) (opts server.ClientOpts) {
+	locked(c, func(reflect.Value) { opts = *c.GetOpts() })
+	return opts
+}
+
+// Forwarded reports whether a client has opened a WebSocket with an address in X-Forwarded-For.
+func Forwarded(c server.ClientAuthentication) (forwarded bool) {
+	locked(c, func(client reflect.Value) {
+		ws := client.FieldByName("ws")
+		forwarded = !ws.IsNil() && *field[string](ws.Elem(), "clientIP") != ""
+	})
+	return forwarded
+}

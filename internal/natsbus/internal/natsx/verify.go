@@ -105,6 +105,7 @@ var privateFields = []privateField{
 	fieldOf[string]("routes.route.remoteName"),
 	fieldOf[bool]("routes.route.didSolicit"),
 	fieldOf[bool]("routes.route.retry"),
+	fieldOf[string]("routes.ws.clientIP"),
 	fieldOf[int]("routes.ping.out"),
 	fieldOf[int64]("routes.stats.inMsgs"),
 	fieldOf[int64]("routes.stats.outMsgs"),

@@ -42,7 +42,7 @@ func deferredLogin(err error) string {
 // errProtected returns the refusal of a node in protected mode, or nil if err is any other error.
 func errProtected(err error) *api.Error {
 	if _, advice, found := strings.Cut(err.Error(), usage.ProtectedMode); found {
-		return api.Errorf(api.KindPermissionDenied, "%s%s", usage.ProtectedMode, strings.TrimSuffix(advice, "'"))
+		return api.Errorf(api.KindPermissionDenied, "%s%s", usage.ProtectedMode, strings.TrimSuffix(strings.TrimSuffix(advice, "'"), usage.ProtectedModeSuffix))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import logging
 import math
 import os
 import random
+import re
 import secrets
 import ssl
 from collections import deque
@@ -21,7 +22,7 @@ from nats.aio.msg import Msg
 
 from ._clock import backoff, now
 from ._connection import LOGIN_FACTOR, Address, Channel, Connection, cancel, resolve
-from ._errors import TEMPORARY, Error, LoginFailed, TLSError, Unavailable
+from ._errors import TEMPORARY, Error, LoginFailed, PermissionDenied, TLSError, Unavailable
 from ._monitor import Monitor
 from ._options import Server, Settings
 
@@ -137,6 +138,8 @@ class Link:
                 error = self._failures[server.url] = _explain(server, cause)
                 if options is None:
                     error.args = (f"getting the credentials failed: {cause!r}",)
+                if isinstance(error, PermissionDenied) and self.inbox:  # Watches outlast protected mode.
+                    error = self._failures[server.url] = Unavailable(str(error))
                 if isinstance(error, LoginFailed):
                     self._refused_since = min(self._refused_since, now())
                 self.error = _summarize(list(self._failures.values()))
@@ -204,7 +207,9 @@ class Link:
 
 def _explain(server: Server, cause: Exception) -> Error:
     error: Error
-    if "authorization violation" in str(cause).lower():
+    if protected := re.search(r"protected mode: .*?(?= \(authorization violation\)|'|$)", str(cause)):
+        error = PermissionDenied(f"{server.url}: {protected[0]}")
+    elif "authorization violation" in str(cause).lower():
         # Ports for connections between servers refuse every client in the same words.
         advice = "check the user, password, token, key or certificate, and that this is the port for clients"
         error = LoginFailed(f"{server.url} refused the login: {advice}")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
+	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 )
 
 // Store sends the Registry's requests to the cluster.
@@ -55,6 +56,7 @@ type Conn struct {
 	opened   time.Time
 
 	requests, refusals, received, sent atomic.Int64
+	plain                              atomic.Bool           // its first byte was not that of a TLS handshake
 	login                              atomic.Pointer[login] // the token that its last call presented
 
 	// Guarded by registry.mu.
@@ -101,7 +103,9 @@ func (r *Registry) find(address string) *Conn {
 
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.received.Add(int64(n))
+	if c.received.Add(int64(n)) == int64(n) && n > 0 {
+		c.plain.Store(p[0] != mux.HandshakeRecord)
+	}
 	return n, err
 }
 

@@ -179,6 +179,9 @@ func (c *Conn) describe(period time.Duration) *kvpb.ConnectionUsage {
 		Id: usage.ID(c.registry.id, c.number), Kind: usage.KindEtcd, Address: c.address, Name: c.name, AgeMillis: time.Since(c.opened).Milliseconds(),
 		Usage: usage.Rates(now, before, period),
 	}
+	if now.ReceivedBytes > 0 {
+		row.Transport = usage.Transport(!c.plain.Load())
+	}
 	if c.user != nil {
 		row.User = c.user.name
 	}

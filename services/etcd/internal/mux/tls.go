@@ -54,8 +54,8 @@ func isMixed(c net.Conn) bool {
 	return ok && t.NetConn().(*alpnConn).offersHTTP1
 }
 
-// handshakeRecord is the first byte that a TLS client sends. No HTTP request starts with it.
-const handshakeRecord = 0x16
+// HandshakeRecord is the first byte that a TLS client sends. No HTTP request starts with it.
+const HandshakeRecord = 0x16
 
 // accept performs the TLS handshake on c, and returns the connection to read requests from. That is a *tls.Conn, unless TLS is
 // disabled, or plain connections are allowed and c is plain.
@@ -69,7 +69,7 @@ func (t Terminator) accept(c net.Conn) (net.Conn, error) {
 			return nil, err
 		}
 		c = (&conn{Conn: c, head: first, out: c, bytes: new(Traffic)})
-		if first[0] != handshakeRecord {
+		if first[0] != HandshakeRecord {
 			return c, nil
 		}
 	}

@@ -87,7 +87,7 @@ func (l *Ledger) Report(from string, ask *kvpb.GatewayRequest) (*kvpb.GatewayRes
 		}
 	}
 	for _, c := range ask.Connections {
-		c.Kind = usage.KindEtcd
+		c.Kind, c.Refusal = usage.KindEtcd, ""
 	}
 	closing, err := l.gateways.take(r)
 	resp := &kvpb.GatewayResponse{Close: closing}

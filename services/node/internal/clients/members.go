@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/usage"
@@ -23,9 +24,11 @@ const SubjectPeer = "clients"
 // call is a request from one member to another. It asks to close a connection if Close is set, and otherwise asks for a Sample of
 // the clients.
 type call struct {
-	User    string        `json:",omitempty"` // limits the sample to one user
-	Close   string        `json:",omitempty"` // the id of the connection
-	Timeout time.Duration `json:",omitempty"` // how long to wait for a gateway to close it
+	User    string          `json:",omitempty"` // limits the sample to one user
+	Plain   bool            `json:",omitempty"` // limits it to the connections without TLS
+	Refused *kvpb.RootLogin `json:",omitempty"` // limits it to the connections that could not log in
+	Close   string          `json:",omitempty"` // the id of the connection
+	Timeout time.Duration   `json:",omitempty"` // how long to wait for a gateway to close it, or for the checks of passwords
 }
 
 // reply answers a call.
@@ -43,6 +46,10 @@ type Members struct {
 	*Ledger
 	View  *cluster.View
 	Peers *cluster.Peers
+	// Credentials returns what a connection to this node has presented, and whether it is still open.
+	Credentials func(id uint64) (natsbus.Credentials, bool)
+	// Preview returns a function that checks credentials as if authentication were enabled.
+	Preview func(context.Context, *kvpb.RootLogin) func(natsbus.Credentials) error
 }
 
 // List returns the costs of the clients of all members. The response names the members that did not
@@ -50,7 +57,9 @@ type Members struct {
 func (m Members) List(ctx context.Context, ask *kvpb.ClientsRequest) *kvpb.ClientsResponse {
 	var samples []Sample
 	var unanswered []string
-	replies, n := m.ask(ctx, call{User: ask.User}, m.View.Others())
+	deadline, _ := ctx.Deadline()
+	checks := time.Until(deadline) * 3 / 4 // the rest is for the replies
+	replies, n := m.ask(ctx, call{User: ask.User, Plain: ask.Plain, Refused: ask.Refused, Timeout: checks}, m.View.Others())
 	for range n {
 		r := <-replies
 		if r.lost {
@@ -108,12 +117,20 @@ func (m Members) ask(ctx context.Context, c call, others []*command.Member) (rep
 }
 
 func (m Members) answer(ctx context.Context, c call) (r reply) {
-	if c.Close == "" {
-		r.Sample = m.Sample(c.User)
-	} else {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if c.Close != "" {
 		errors.As(m.Disconnect(ctx, c.Close), &r.Err)
+		return r
 	}
-	return r
+	all := m.Sample()
+	if c.Plain {
+		all.Connections = withoutTLS(all.Connections)
+	}
+	if c.Refused != nil {
+		all.Connections = m.refused(ctx, all.Connections, c.Refused)
+	}
+	return reply{Sample: all.costliest(c.User)}
 }
 
 // Answer answers the call of another member. It blocks for as long as the call takes.
@@ -122,7 +139,5 @@ func (m Members) Answer(ctx context.Context, msg *nats.Msg) {
 	if json.Unmarshal(msg.Data, &c) != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
 	cluster.Respond(msg, m.answer(ctx, c))
 }

@@ -74,7 +74,7 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 	users.setLeasesAndLimits(l.state())
 	limit := int(cmp.Or(ask.Limit, usage.RowsDefault))
 	rows := slices.DeleteFunc(users.rows(), func(u *kvpb.UserUsage) bool { return ask.User != "" && u.Name != ask.User })
-	return &kvpb.ClientsResponse{Users: usage.Costliest(rows, limit), Connections: joinSenders(connections, senders, ask.User, limit)}
+	return &kvpb.ClientsResponse{Users: usage.Costliest(rows, limit), Connections: joinSenders(filter(connections, ask), senders, ask.User, limit)}
 }
 
 // supersedes reports whether r should be used instead of other, which is a report of the same gateway. Several nodes can have a

@@ -45,9 +45,8 @@ type sampling struct {
 	sample Sample
 }
 
-// Sample measures the node's clients for up to usage.Interval, and returns the most expensive ones.
-// Unless user is empty, the result has only that user. The caller must not change the result.
-func (l *Ledger) Sample(user string) Sample {
+// Sample measures the node's clients for up to usage.Interval. The caller must not change the result.
+func (l *Ledger) Sample() Sample {
 	l.mu.Lock()
 	s, first := l.sampling, l.sampling == nil
 	if first {
@@ -63,12 +62,17 @@ func (l *Ledger) Sample(user string) Sample {
 		close(s.done)
 	}
 	<-s.done
+	return s.sample
+}
+
+// costliest returns the most expensive clients. Unless user is empty, the result has only that user.
+func (s Sample) costliest(user string) Sample {
 	name := func(u *kvpb.UserUsage) string { return u.Name }
 	return Sample{
-		Served: costliestOf(s.sample.Served, user, name), Connected: costliestOf(s.sample.Connected, user, name),
-		Connections: costliestOf(s.sample.Connections, user, func(c connection) string { return c.User }),
-		Senders:     costliestOf(s.sample.Senders, user, func(s senderUsage) string { return s.Sender.User }),
-		Gateways:    s.sample.Gateways,
+		Served: costliestOf(s.Served, user, name), Connected: costliestOf(s.Connected, user, name),
+		Connections: costliestOf(s.Connections, user, func(c connection) string { return c.User }),
+		Senders:     costliestOf(s.Senders, user, func(s senderUsage) string { return s.Sender.User }),
+		Gateways:    s.Gateways,
 	}
 }
 
@@ -127,7 +131,7 @@ func usageOf(t natsbus.Traffic) *kvpb.Usage {
 func (l *Ledger) describe(t *table, now, before natsbus.Traffic, period time.Duration, gateways []report) connection {
 	c := connection{ConnectionUsage: &kvpb.ConnectionUsage{
 		Id: usage.ID(l.node, now.ID), User: t.entryOf(now.Principal).name, Kind: usage.KindNATS,
-		Address: now.Address, Name: usage.Clip(now.Name), AgeMillis: time.Since(now.Start).Milliseconds(),
+		Address: now.Address, Name: usage.Clip(now.Name), AgeMillis: time.Since(now.Start).Milliseconds(), Transport: usage.Transport(now.TLS),
 		Usage: usage.Rates(usageOf(now), usageOf(before), period),
 	}}
 	for _, inbox := range now.Inboxes {

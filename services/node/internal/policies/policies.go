@@ -129,6 +129,9 @@ func (r *Registry) Reported() []*kvpb.Policy {
 	return slices.DeleteFunc(all, func(p *kvpb.Policy) bool { return p != own && p.Kind == policy.Node })
 }
 
+// Protected returns the labels of the programs that protected mode would close to other machines.
+func (r *Registry) Protected() []string { return policy.Protected(r.all()) }
+
 // Findings compares all policies.
 func (r *Registry) Findings() []policy.Finding { return policy.Compare(r.all()) }
 

@@ -39,6 +39,7 @@ type User struct {
 type Role struct {
 	Name, Place string
 	Permissions []*kvpb.Permission
+	private     []grant // the permissions with UserPlaceholder
 }
 
 // Parse parses data, the content of the file at path. Relative paths of password files are resolved against that file's
@@ -49,7 +50,7 @@ func Parse(path string, data []byte) (*File, error) {
 		return nil, err
 	}
 	f := &File{}
-	return f, each(top, yaml.MappingNode, func(section keyfile.Node) error {
+	err = each(top, yaml.MappingNode, func(section keyfile.Node) error {
 		switch section.Name {
 		case "users":
 			return each(section, yaml.MappingNode, func(n keyfile.Node) error { return f.addUser(n, filepath.Dir(path)) })
@@ -58,6 +59,10 @@ func Parse(path string, data []byte) (*File, error) {
 		}
 		return Errorf(section, "unknown section: want users or roles")
 	})
+	if err != nil {
+		return nil, err
+	}
+	return f, f.addPrivateRoles()
 }
 
 // Errorf returns an error that begins with the file and line of a YAML node.
@@ -118,15 +123,24 @@ func (f *File) addPermission(r *Role, access client.Access, n keyfile.Node) erro
 	if err := checkUnquotedKey(scalar); err != nil {
 		return err
 	}
-	key := scalar.Text
-	if (key == "" && !prefix) || len(key) > api.MaxKeyBytes {
+	f.warn(n, userinput.SelectionWarning(strings.ReplaceAll(scalar.Text, UserPlaceholder, "user")))
+	f.warn(n, commaWarning(scalar))
+	g := grant{n, access, scalar.Text, prefix}
+	if strings.Contains(g.key, UserPlaceholder) {
+		return r.addPrivate(g)
+	}
+	return r.add(g)
+}
+
+// add adds a permission. Two different permissions for the same keys become one to read and write.
+func (r *Role) add(g grant) error {
+	n, access := g.node, g.access
+	if (g.key == "" && !g.prefix) || len(g.key) > api.MaxKeyBytes {
 		return Errorf(n, "want a key of 1 to %d bytes, or {prefix: PREFIX}", api.MaxKeyBytes)
 	}
-	f.warn(n, userinput.SelectionWarning(key))
-	f.warn(n, commaWarning(scalar))
-	span := client.Key(key)
-	if prefix {
-		span = client.Prefix(key)
+	span := client.Key(g.key)
+	if g.prefix {
+		span = client.Prefix(g.key)
 	}
 	p := client.GrantSpan(r.Name, access, span).GetGrant().GetPermission()
 	switch i := IndexRange(r.Permissions, p); {

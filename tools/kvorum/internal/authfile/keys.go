@@ -46,11 +46,11 @@ func commaWarning(n keyfile.Node) string {
 }
 
 // CanExpress reports whether a file of users and roles can express the keys of a permission. The file has no syntax for a range
-// that is not a prefix, for a single key that ends with a slash, or for bytes that are not UTF-8.
+// that is not a prefix, for a single key that ends with a slash, for the text of UserPlaceholder, or for bytes that are not UTF-8.
 func CanExpress(p *kvpb.Permission) bool {
 	key, end := p.GetKey(), p.GetRangeEnd()
 	switch {
-	case !utf8.Valid(key):
+	case !utf8.Valid(key), bytes.Contains(key, []byte(UserPlaceholder)):
 		return false
 	case len(end) == 0:
 		return !bytes.HasSuffix(key, []byte("/"))

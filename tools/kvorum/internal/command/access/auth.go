@@ -19,29 +19,41 @@ const rootName = "root"
 // AuthCommand returns kvorum auth.
 func AuthCommand() *command.Command {
 	flags := command.FlagSet()
+	dry := flags.Bool("dry-run", false, "apply: only print what would change; enable: only list the open connections that could not log in")
+	kept := flags.StringArray("keep-admin", nil, "enable: keep this `user`, which has the role root and a password or nkey; repeatable")
+	force := flags.Bool("force", false, "disable: accept that protected mode then refuses the clients on other machines")
 	return command.WithVerbs(&command.Command{Name: "auth", Summary: "enable or disable authentication, or load users from a file", Args: "[FILE]", Flags: flags,
 		Example: "kvorum auth status\n" +
-			"kvorum auth enable\n" +
+			"kvorum auth enable --dry-run\n" +
 			"kvorum auth apply users.yaml --dry-run"},
 		"enable sets the password of the user root, which it creates if needed. It prompts for the password, or reads it\n"+
-			"from --password-file, and removes root's nkeys except the caller's. Other users stay, so check kvorum user list\n"+
-			"first. All clients must then authenticate. If they must already, enable changes nothing. The cluster secret\n"+
+			"from --password-file, and removes root's nkeys except the caller's. It names the other users, which stay, and\n"+
+			"fails if one has the role root and a password or nkey, unless --keep-admin names it. All clients must then\n"+
+			"authenticate. If they must already, enable changes nothing. The cluster secret\n"+
 			"(--secret-file) always grants access, for example to reset a lost password.\n\n"+
 			"apply gives the users and roles in FILE exactly these passwords, roles and permissions. A new password closes the\n"+
 			"user's connections. While authentication is enabled, apply fails if it would have to change root or the caller.\n"+
 			"A key that ends with / is a prefix, and {prefix: KEY} is any other one, or with \"\" all keys. Quote a key that\n"+
 			"could be mistaken for several, such as \"/a, /b\". Password files are relative to FILE, and must exist at every\n"+
-			"run. FILE has at most 1 MiB; - is stdin.\n\n"+
+			"run. FILE has at most 1 MiB; - is stdin. {user}/ in a key stands for each user in FILE that has the role, which\n"+
+			"gets the further role ROLE/USER for those keys.\n\n"+
 			"  roles:\n"+
-			"    app: {read: [/config/], readwrite: [/app/]}\n"+
+			"    app: {read: [/config/], readwrite: [/app/, \"/home/{user}/\"]}\n"+
 			"  users:\n"+
 			"    app: {roles: [app], password_file: app.password}\n"+
 			"    web: {roles: [app], password_env: WEB_PASSWORD}\n"+
 			"    job: {roles: [app], no_password: true}",
 		command.Verb{Name: "status", Summary: "print whether it is enabled, and the current user and limits", Run: command.Connected(authStatus)},
-		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: enableUsers},
-		command.Verb{Name: "disable", Summary: "stop checking logins, and return to protected mode; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
-		applyVerb(flags),
+		command.Verb{Name: "enable", Flags: "dry-run keep-admin", Summary: "require all clients to authenticate", Run: func(ctx context.Context, s *command.Session, _ []string) error {
+			return enabling{dry: *dry, keptAdmins: *kept}.run(ctx, s)
+		}},
+		command.Verb{Name: "disable", Flags: "force", Summary: "stop checking logins, and return to protected mode; users and roles are kept", Run: authChange(func([]string) *client.AuthChange {
+			if *force {
+				return client.ForceDisableUsers()
+			}
+			return client.DisableUsers()
+		})},
+		applyVerb(flags, dry),
 		command.Verb{Name: "revoke-tokens", Summary: "invalidate all tokens, except JWTs, by replacing their signing key", Run: command.Connected(revokeTokens)})
 }
 

@@ -21,9 +21,8 @@ import (
 )
 
 // applyVerb returns the verb auth apply, and adds its flags to flags.
-func applyVerb(flags *pflag.FlagSet) command.Verb {
+func applyVerb(flags *pflag.FlagSet, dry *bool) command.Verb {
 	prune := flags.Bool("prune", false, "apply: delete the users and roles that are not in FILE")
-	dry := flags.Bool("dry-run", false, "apply: only print what would change")
 	reset := flags.Bool("reset-passwords", false, "apply: also set the passwords that are unchanged, which closes those users' connections and revokes their tokens")
 	parts := flags.Bool("parts", false, "apply: use several requests, revocations first, if the changes do not fit in one")
 	return command.Verb{Name: "apply", Args: "FILE", Flags: "prune dry-run reset-passwords parts", Summary: "make users and roles match a YAML file, in one atomic change",

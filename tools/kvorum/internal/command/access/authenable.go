@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -11,10 +13,16 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-// enableUsers gives root the credentials from the flags and enables authentication, in one change. If authentication is enabled
+// enabling has the flags of auth enable.
+type enabling struct {
+	dry        bool
+	keptAdmins []string
+}
+
+// run gives root the credentials from the flags and enables authentication, in one change. If authentication is enabled
 // already, it changes nothing, so that a job which runs again does not undo a later change of the password.
-func enableUsers(ctx context.Context, s *command.Session, _ []string) error {
-	err := tryEnabling(ctx, s)
+func (e enabling) run(ctx context.Context, s *command.Session) error {
+	err := e.try(ctx, s)
 	if !errors.Is(err, client.ErrUnauthenticated) || s.Login.HasKey() || s.Login.User+s.Login.PasswordFile == "" {
 		return err
 	}
@@ -23,15 +31,15 @@ func enableUsers(ctx context.Context, s *command.Session, _ []string) error {
 		s.Client.Close()
 	}
 	s.Login.User = cmp.Or(s.Login.User, rootName)
-	return tryEnabling(ctx, s)
+	return e.try(ctx, s)
 }
 
-func tryEnabling(ctx context.Context, s *command.Session) error {
+func (e enabling) try(ctx context.Context, s *command.Session) error {
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	root, err := findRoot(ctx, c) // this read is linearizable, so the status below is not stale
+	all, err := c.Users(ctx) // this read is linearizable, so the status below is not stale
 	if err != nil {
 		return err
 	}
@@ -43,19 +51,26 @@ func tryEnabling(ctx context.Context, s *command.Session) error {
 		s.Logf("authentication is already enabled, and nothing was changed: to change root's password, use kvorum user passwd root")
 		return s.Print(&kvpb.AuthChangeResponse{Enabled: true, AuthRevision: status.GetAuthRevision()})
 	}
-	// Anybody may have given root a password or an nkey while authentication was disabled, so keep only the caller's own nkey.
-	login := &client.Login{Name: rootName}
-	var removed []string
-	for _, key := range root.GetNkeys() {
-		if key == c.Conn().Opts.Nkey {
-			login.Nkeys = append(login.Nkeys, key)
-		} else {
-			removed = append(removed, key)
+	root, login, removed := rootLogin(all.GetUsers(), c.Conn().Opts.Nkey)
+	refusal := checkAdmins(all.GetUsers(), e.keptAdmins)
+	if refusal != nil && !e.dry {
+		return refusal
+	}
+	if !e.dry || s.Login.PasswordFile != "" || strings.HasPrefix(s.Login.User, rootName+":") { // a dry run does not prompt
+		if login.Password, err = rootPassword(ctx, s, root.GetNoPassword() && len(removed) == 0); err != nil {
+			return err
 		}
 	}
-	if login.Password, err = rootPassword(ctx, s, root.GetNoPassword() && len(removed) == 0); err != nil {
-		return err
+	if e.dry {
+		reportUsers(s, all.GetUsers())
+		return cmp.Or(printRefused(ctx, s, c, login), refusal)
 	}
+	return e.commit(ctx, s, login, root != nil, removed)
+}
+
+// commit enables authentication. exists says whether there is a user root already, and removed has the nkeys that it loses.
+func (e enabling) commit(ctx context.Context, s *command.Session, login *client.Login, exists bool, removed []string) (err error) {
+	c := s.Client
 	// Enabling authentication closes anonymous connections, so reconnect as root first. The nodes accept that login unchecked
 	// while authentication is disabled.
 	if user := rootName + ":" + login.Password; s.Login.User != user && (s.Login.User != "" || !s.Login.HasKey()) {
@@ -65,7 +80,7 @@ func tryEnabling(ctx context.Context, s *command.Session) error {
 			return err
 		}
 	}
-	resp, err := c.ChangeUsers(ctx, enablingChanges(login, root != nil)...)
+	resp, err := c.ChangeUsers(ctx, enablingChanges(login, exists)...)
 	if errors.Is(err, client.ErrUserExists) { // the reply was lost with the connection, or another client has created root
 		resp, err = c.ChangeUsers(ctx, enablingChanges(login, true)...)
 	}
@@ -76,16 +91,33 @@ func tryEnabling(ctx context.Context, s *command.Session) error {
 		s.Logf("removed root's nkeys %s: if they are yours, restore them with kvorum user passwd root --nkey KEY,... --new-password-file FILE", strings.Join(removed, ","))
 	}
 	s.Logf("authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add", command.UserVariable)
+	// The users are read again, because anybody could change them until now.
+	all, err := c.Users(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot list the users that can log in: check them with kvorum user list: %w", err)
+	}
+	reportUsers(s, all.GetUsers())
+	if names := unnamedAdmins(all.GetUsers(), e.keptAdmins); names != nil {
+		return fmt.Errorf("%s got the role root while this command ran: remove what is not yours with kvorum user delete NAME", strings.Join(names, " and "))
+	}
 	return printChange(s, resp)
 }
 
-// findRoot returns the user root, or nil if there is none.
-func findRoot(ctx context.Context, c *client.Client) (*kvpb.User, error) {
-	root, err := c.User(ctx, rootName)
-	if errors.Is(err, client.ErrUserNotFound) {
-		return nil, nil
+// rootLogin returns the user root, or nil if there is none, and its new login without a password. Anybody may have given root a
+// password or an nkey while authentication was disabled, so only the caller's own nkey is kept.
+func rootLogin(users []*kvpb.User, ownKey string) (root *kvpb.User, login *client.Login, removed []string) {
+	if i := slices.IndexFunc(users, func(u *kvpb.User) bool { return u.GetName() == rootName }); i >= 0 {
+		root = users[i]
 	}
-	return root, err
+	login = &client.Login{Name: rootName}
+	for _, key := range root.GetNkeys() {
+		if key == ownKey {
+			login.Nkeys = append(login.Nkeys, key)
+		} else {
+			removed = append(removed, key)
+		}
+	}
+	return root, login, removed
 }
 
 // rootPassword returns the password that root is to have. It returns "" if the caller has a key and gives no password, and root

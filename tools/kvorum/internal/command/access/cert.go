@@ -41,7 +41,7 @@ func CertCommand() *command.Command {
 		Example: "kvorum cert init\n" +
 			"kvorum cert node node-1 --host 10.0.0.1"},
 		"\nKeys are ECDSA P-256, and their files are readable only by you. Existing files are replaced only with --force.",
-		command.Verb{Name: "init", Flags: "force", Summary: "create a CA, valid for ten years", Run: with(certInit)},
+		command.Verb{Name: "init", Flags: "force", Summary: "create a CA, valid for ten years, and its empty revocation list", Run: with(certInit)},
 		command.Verb{Name: "node", Args: "[NAME]", Flags: "name host days force", Summary: "issue a node certificate", Run: with(certIssue(certs.Node))},
 		command.Verb{Name: "gateway", Args: "[NAME]", Flags: "name host days force", Summary: "issue a certificate for an etcd gateway", Run: with(certIssue(certs.Gateway))},
 		command.Verb{Name: "user", Args: "[NAME]", Flags: "name days force", Summary: "issue a client certificate that authenticates the user NAME", Run: with(certIssue(certs.User))},
@@ -59,6 +59,10 @@ func certInit(s *command.Session, f certFlags, _ []string) error {
 	if err != nil {
 		return err
 	}
+	list, _, err := a.Revoke()
+	if err != nil {
+		return err
+	}
 	dirFlag := ""
 	if f.dir != defaultCertDir {
 		dirFlag = " --dir " + shell.Join(f.dir)
@@ -66,6 +70,7 @@ func certInit(s *command.Session, f certFlags, _ []string) error {
 	return s.Print(nil,
 		a.Files().Cert+"  the CA certificate, valid until "+a.Ends().Format(time.DateOnly)+". All nodes and clients need it",
 		a.Files().Key+"  its private key, only for kvorum cert. It grants access to the cluster: keep it off the nodes",
+		list+"  its revocation list. Give it to every service as --crl-file, so that kvorum cert revoke needs no restart",
 		"",
 		"Next, issue a certificate for each node, with all names and addresses at which clients reach it:",
 		"  kvorum cert node node-1 --host node-1,127.0.0.1,localhost"+dirFlag,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -66,6 +67,8 @@ func RoleCommand() *command.Command {
 			}
 			switch {
 			case guard.Any, args[0] == backupRole && access == client.MayRead && args[2] == "": // that role exists to read all keys
+			case strings.Contains(args[2], authfile.UserPlaceholder):
+				err = command.Usagef("only kvorum auth apply replaces %s by each user's name: use that, or add %s if the keys contain that text", authfile.UserPlaceholder, command.AnyPrefixFlag)
 			case *prefix:
 				err = guard.Check(s, args, 2)
 			case fs.Changed("to") && (args[2] == "" || *to == ""):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,12 +30,13 @@ func ClientsCommand() *command.Command {
 	ask := &kvpb.ClientsRequest{}
 	flags.Int64Var(&ask.Limit, "limit", clientsShown, "list: print up to `N` users and N connections, at most 1000")
 	flags.StringVar(&ask.User, "of", "", "list: only the user with this `name`")
+	flags.BoolVar(&ask.Plain, "plain", false, "list: only the connections without TLS")
 	c := command.WithVerbs(&command.Command{Name: "clients", Summary: "show what users and connections cost, or close a connection", Args: "[ID]", Flags: flags,
 		Example: "kvorum clients\n" +
 			"kvorum clients close node-2:41"},
 		"Rates are measured for one second, on all nodes and etcd gateways. It needs the role root. A closed client\n"+
 			"usually reconnects: stop it with kvorum user limit.",
-		command.Verb{Name: "list", Flags: "limit of", Summary: "print users and connections, the most expensive first (the default)",
+		command.Verb{Name: "list", Flags: "limit of plain", Summary: "print users and connections, the most expensive first (the default)",
 			Run: func(ctx context.Context, s *command.Session, _ []string) error { return listClients(ctx, s, ask) }},
 		command.Verb{Name: "close", Args: "ID", Summary: "close a connection, or delete an abandoned durable consumer", Run: command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, args []string) error {
 			if err := c.Disconnect(ctx, args[0]); err != nil {
@@ -65,15 +67,24 @@ func listClients(ctx context.Context, s *command.Session, ask *kvpb.ClientsReque
 	if err != nil {
 		return err
 	}
-	if err := s.Print(resp, clientLines(resp, cmp.Or(s.Width, clientsWidth))...); err != nil || len(resp.Unanswered) == 0 {
+	lines := clientLines
+	if ask.Plain {
+		lines = connectionLines
+		if len(resp.Connections) == 0 && len(resp.Unanswered) == 0 {
+			s.Logf("no open connection lacks TLS")
+		} else if int64(len(resp.Connections)) == ask.Limit {
+			s.Logf("there may be more connections without TLS: see --limit")
+		}
+	}
+	if err := s.Print(resp, lines(resp, cmp.Or(s.Width, clientsWidth))...); err != nil || len(resp.Unanswered) == 0 {
 		return err
 	}
 	return fmt.Errorf("%s did not answer, so the list is incomplete: see kvorum status", strings.Join(resp.Unanswered, ", "))
 }
 
-// clientLines formats a table of users and a table of connections. Each connection has a second line that identifies its client.
+// clientLines formats a table of users and a table of connections.
 func clientLines(resp *kvpb.ClientsResponse, width int) []string {
-	var users, connections []string
+	var users []string
 	total := int64(0)
 	unexplained := map[string]int64{} // by user: the refusals that no listed connection shows
 	for _, c := range resp.Connections {
@@ -84,18 +95,27 @@ func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 		unexplained[u.Name] += u.Usage.GetRefusals()
 		total += u.Connections
 	}
+	lines := slices.Concat(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), []string{""}, connectionLines(resp, width))
+	if shown := int64(len(resp.Connections)); shown < total {
+		lines = append(lines, fmt.Sprintf("%d of %d connections: see --limit and --of", shown, total))
+	}
+	return lines
+}
+
+// connectionLines formats a table of connections. Each connection has a second line that identifies its client.
+func connectionLines(resp *kvpb.ClientsResponse, width int) (lines []string) {
+	if len(resp.Connections) == 0 {
+		return nil
+	}
+	var connections []string
 	for _, c := range resp.Connections {
 		connections = append(connections, command.KeyText(c.Id)+"\t"+usageCells(c.Usage, unexplained[c.User] > 0))
 	}
-	lines := append(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), "")
 	for i, line := range term.Align(term.Cells("CONNECTION\t"+usageHeading, connections), 0) { // width 0, so that a connection's id is never truncated
 		lines = append(lines, line)
 		if i > 0 {
 			lines = append(lines, term.Truncate(connectionText(resp.Connections[i-1]), width))
 		}
-	}
-	if shown := int64(len(connections)); shown < total {
-		lines = append(lines, fmt.Sprintf("%d of %d connections: see --limit and --of", shown, total))
 	}
 	return lines
 }
@@ -108,6 +128,9 @@ func connectionText(c *kvpb.ConnectionUsage) string {
 		return fmt.Sprintf("  %s, durable consumer %s, without a client for %v", userText(c.User), command.Text(c.Name), idle.Round(time.Second))
 	}
 	line := fmt.Sprintf("  %s, %s from %s", userText(c.User), command.Text(c.Kind), command.Text(c.Address))
+	if c.Transport == usage.TransportPlain {
+		line += " without TLS"
+	}
 	if c.Name != "" {
 		line += ", " + command.Text(c.Name)
 	}
