@@ -34,6 +34,9 @@ func (h Hosted) Main(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == "restore" {
 		return restoreMain(ctx, args[1:])
 	}
+	if len(args) > 0 && args[0] == "fill-secret" {
+		return fillSecretMain(ctx, args[1:])
+	}
 	if mutant.Enabled {
 		mutant.Plant(mutant.Bug(os.Getenv("KVORUM_MUTANT")))
 	}

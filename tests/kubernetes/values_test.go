@@ -90,10 +90,10 @@ func TestRevocationLists(t *testing.T) {
 			c := pod.Containers[0]
 			// Another CA may have signed the gateways' list, and --crl-file would refuse that.
 			borrowed := want[i] != "" && c.Name != "etcd" && !strings.Contains(tls, "crl:")
-			variable := core.EnvVar{Name: "KVORUM_" + strings.ToUpper(c.Name) + "_GATEWAYS_CRL_FILE", Value: "/run/kvorum/crl/crl.pem"}
-			if slices.Contains(c.Args, "--crl-file="+variable.Value) != (want[i] != "" && !borrowed) ||
-				slices.Contains(c.Env, variable) != borrowed || mountedSecret(pod, "/run/kvorum/crl") != want[i] {
-				t.Errorf("%s: %s has the arguments %q, the variables %v and the volumes %v", tls, c.Name, c.Args, c.Env, pod.Volumes)
+			const file = "/run/kvorum/crl/crl.pem"
+			if slices.Contains(c.Args, "--crl-file="+file) != (want[i] != "" && !borrowed) ||
+				slices.Contains(c.Args, "--gateways-crl-file="+file) != borrowed || mountedSecret(pod, "/run/kvorum/crl") != want[i] {
+				t.Errorf("%s: %s has the arguments %q and the volumes %v", tls, c.Name, c.Args, pod.Volumes)
 			}
 		}
 	}

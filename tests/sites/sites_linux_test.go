@@ -71,7 +71,6 @@ func (s *sites) add(name string) *node {
 	n.Process = &process.Process{
 		Path: filepath.Join(harness.Bin(), "kvorum-node"), LogFile: filepath.Join(s.t.ArtifactDir(), name+".log"),
 		Launch: func(cmd *exec.Cmd) error {
-			cmd.Env = append(cmd.Environ(), process.AllowAnonymous)
 			return s.net.Inside(h, cmd.Start)
 		},
 	}

@@ -29,7 +29,10 @@ var services = []service{
 	{
 		"kvorum-node", "storage node of Kvorum, a store for coordination data",
 		"A cluster has 1 to 7 nodes, each with its own data directory. Any NATS client can connect to them.", node.Main,
-		[]command{{"restore", "BACKUP", "Creates the data directory of a cluster's first node from a backup. The node must not be running."}},
+		[]command{
+			{"restore", "BACKUP", "Creates the data directory of a cluster's first node from a backup. The node must not be running."},
+			{"fill-secret", "NAME", "Generates the keys that a Kubernetes Secret lacks, and never replaces one. The Helm chart runs it in a Job."},
+		},
 	},
 	{"kvorum-watch", "watch fan-out of Kvorum", "It publishes changes to watchers. One replica is active; another takes over if it fails.", watch.Main, nil},
 	{"kvorum-etcd", "gateway of Kvorum for etcd's clients", "It serves etcd's v3 API from a Kvorum cluster.", etcd.Main, nil},

@@ -102,7 +102,7 @@ func newCluster(dir, bin string, nw *network.Network, withHub bool, newDisk func
 	if err != nil {
 		return nil, err
 	}
-	c.env, c.net = append(slices.Clip(env), process.AllowAnonymous), nw
+	c.env, c.net = env, nw
 	if err := c.makePlaces(newDisk); err != nil {
 		return nil, err
 	}

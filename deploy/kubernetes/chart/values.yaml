@@ -67,7 +67,7 @@ flags: []
 # With a proxy, set NO_PROXY to .svc, so that nodes fetch the keys of service accounts directly.
 env: []
 
-# An existing Secret with the cluster secret in the key "cluster". By default, Helm generates one.
+# An existing Secret with the cluster secret in the key "cluster". By default, a Job generates one.
 # With it, also set root, tls.clients or allowAnonymous.
 secret: ""
 
@@ -84,8 +84,10 @@ tls:
   gatewaysCRL: ""
 
 # A Secret with the initial password of the user root in the key "password". Enables authentication.
-# By default, helm install generates the password, unless secret, tls.clients or allowAnonymous is set.
+# By default, a new release generates the password, unless secret, tls.clients or allowAnonymous is set.
 root: ""
+# The other users with the role root and a password or nkey. The Job does not enable authentication while there is one that is not listed.
+keepAdmins: []
 # Gives every pod full access while authentication is disabled. To secure a cluster that is open, upgrade with
 # this first, then set root, and then remove this.
 allowAnonymous: false

@@ -1,13 +1,10 @@
 package process
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 )
-
-// AllowAnonymous is the variable with which a node admits clients from other network namespaces. Unlike the flag, it does no harm
-// to earlier releases.
-const AllowAnonymous = "KVORUM_NODE_ALLOW_ANONYMOUS=true"
 
 // Node has the settings that every kvorum-node needs.
 type Node struct {
@@ -35,8 +32,13 @@ func (n Node) JoinArgs(urls []string) []string {
 	return append([]string{"--name", n.Name, "--join", strings.Join(urls, ","), "--data-dir", n.DataDir, "--secret-file", n.SecretFile}, n.listeners()...)
 }
 
+// listeners returns the flags of the listeners. A node at another address than loopback admits clients from other network namespaces.
 func (n Node) listeners() []string {
-	return []string{"--listen", n.Listen, "--peer-listen", n.PeerListen, "--route-listen", n.RouteListen}
+	flags := []string{"--listen", n.Listen, "--peer-listen", n.PeerListen, "--route-listen", n.RouteListen}
+	if at, err := netip.ParseAddrPort(n.Listen); err == nil && !at.Addr().IsLoopback() {
+		flags = append(flags, "--allow-anonymous")
+	}
+	return flags
 }
 
 // FanoutArgs returns the flags of a kvorum-watch for the given members.

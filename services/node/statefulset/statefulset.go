@@ -1,11 +1,12 @@
 // Package statefulset asks Kubernetes for the replica count of a StatefulSet. With it, a pod can tell whether it is being removed
-// or only restarted, and whether it is the first pod of a new cluster.
+// or only restarted, and whether it is the first pod of a new cluster. The package also fills the Secret of the same name.
 //
-// It needs only the permission to get the StatefulSet, its "scale" subresource, and the PersistentVolumeClaims of its other pods.
-// It does not use Kubernetes' own client, which would add forty modules to every node for three kinds of request.
+// A node needs only the permission to get the StatefulSet, its "scale" subresource, and the PersistentVolumeClaims of its other pods.
+// It does not use Kubernetes' own client, which would add forty modules to every node for five kinds of request.
 package statefulset
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -46,7 +47,7 @@ const claims = "data"
 var ErrNone = errors.New("not found")
 
 // errDenied marks a request that RBAC or authentication has rejected.
-var errDenied = errors.New("the pod's service account needs the get permission for it")
+var errDenied = errors.New("the pod's service account needs the permission for it")
 
 // Scale has the desired and the current number of a StatefulSet's pods. Running includes pods that are terminating.
 type Scale struct{ Wanted, Running int }
@@ -133,10 +134,15 @@ func (s *Set) get(ctx context.Context, group, object, kind string, answer any) (
 			err = fmt.Errorf("getting %s from Kubernetes: %w", object, err)
 		}
 	}()
-	req, err := s.request(ctx, group, object)
+	req, err := s.request(ctx, http.MethodGet, group, object, nil)
 	if err != nil {
 		return err
 	}
+	return s.send(req, kind, answer)
+}
+
+// send sends a request, and decodes its response, which must be an object of the given kind.
+func (s *Set) send(req *http.Request, kind string, answer any) error {
 	client, err := s.client()
 	if err != nil {
 		return err
@@ -148,7 +154,7 @@ func (s *Set) get(ctx context.Context, group, object, kind string, answer any) (
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {
-	case http.StatusOK:
+	case http.StatusOK, http.StatusCreated:
 	case http.StatusNotFound:
 		return ErrNone
 	case http.StatusUnauthorized, http.StatusForbidden:
@@ -172,7 +178,7 @@ func (s *Set) get(ctx context.Context, group, object, kind string, answer any) (
 
 // request builds the HTTP request for a Kubernetes object. It rereads the service account's token each time, because Kubernetes
 // rotates the token hourly.
-func (s *Set) request(ctx context.Context, group, object string) (*http.Request, error) {
+func (s *Set) request(ctx context.Context, method, group, object string, body []byte) (*http.Request, error) {
 	token, err := os.ReadFile(filepath.Join(s.account, "token"))
 	if err != nil {
 		return nil, err
@@ -182,7 +188,7 @@ func (s *Set) request(ctx context.Context, group, object string) (*http.Request,
 		return nil, err
 	}
 	at := url.URL{Scheme: "https", Host: s.host, Path: fmt.Sprintf("/%s/namespaces/%s/%s", group, strings.TrimSpace(string(namespace)), object)}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
+	req, err := http.NewRequestWithContext(ctx, method, at.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

@@ -40,6 +40,7 @@ func TestChart(t *testing.T) {
 		"Guide": testGuide, "Scale": testScale, "Losses": testLosses, "RollingUpdate": testRollingUpdate,
 		"UpgradeFromLastRelease": testUpgrade, "RestoreWithoutAMachine": testRestoreWithoutAMachine,
 		"LostVolumes": testLostVolumes, "Settings": testSettings, "Revocation": testRevocation, "KubectlScale": testKubectlScale, "Manifests": testManifests,
+		"GeneratedSecret": testGeneratedSecret,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

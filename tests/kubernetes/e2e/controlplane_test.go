@@ -58,7 +58,7 @@ func startControlPlane(t *testing.T, bin string) *controlPlane {
 		"--disable-admission-plugins=TaintNodesByCondition") // no kubelet makes a machine ready
 	eventually(t, "the API server is ready", func(ctx context.Context) error { return c.call(ctx, http.MethodGet, "/readyz", nil, nil) })
 	c.start(t, "kube-controller-manager", "--kubeconfig="+c.kubeconfig(t, "default"), "--leader-elect=false", "--secure-port=0",
-		"--controllers=statefulset,deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection,disruption",
+		"--controllers=statefulset,deployment,replicaset,job,ttl-after-finished,garbagecollector,serviceaccount,pvc-protection,disruption",
 		// The default before Kubernetes 1.37: a rolling update ignores unready pods with lower ordinals.
 		"--feature-gates=MaxUnavailableStatefulSet=false")
 	return c

@@ -13,13 +13,13 @@ for program in kube-apiserver kube-controller-manager kube-scheduler kubectl hel
 	command -v $program >/dev/null || { echo "$program is neither on the PATH nor in KVORUM_CONTROL_PLANE: see CONTRIBUTING.md" >&2 && exit 1; }
 done
 
-# The node of lastRelease in upgrade_test.go. The test itself has no network to download modules.
-release=4c8c1b0e
-if [ ! -x "$repository/bin/releases/$release/kvorum-node" ]; then
+# The node and the command line of lastRelease in upgrade_test.go. The test itself has no network to download modules.
+release=4f85c980
+if [ ! -x "$repository/bin/releases/$release/kvorum" ]; then
 	source=$(mktemp -d)
 	trap 'rm -rf "$source"' EXIT
 	git -C "$repository" archive $release | tar -x -C "$source"
-	go build -C "$source" -trimpath -ldflags='-s -w' -o "$repository/bin/releases/$release/" ./services/node/cmd/kvorum-node
+	go build -C "$source" -trimpath -ldflags='-s -w' -o "$repository/bin/releases/$release/" ./services/node/cmd/kvorum-node ./tools/kvorum
 fi
 
 # All processes, interfaces and mounts of the test end with these namespaces.

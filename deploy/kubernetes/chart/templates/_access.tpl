@@ -15,17 +15,10 @@ choose, because enabling authentication would lock its clients out.
   {{- if dig "data" "password" "" $live -}}
     {{- include "kvorum.name" . -}}
   {{- else if .Values.tls.clients -}}
-  {{- else if or .Values.secret .Release.IsUpgrade $live -}}
+  {{- else if or .Values.secret $live -}}
     {{- fail "choose who may connect: set root to a Secret with root's password in the key \"password\", or set allowAnonymous=true to admit every pod without a login. To secure a cluster that is open, upgrade with allowAnonymous=true first, and set root in a second upgrade" -}}
   {{- else -}}
     {{- include "kvorum.name" . -}}
   {{- end -}}
 {{- end -}}
-{{- end }}
-
-{{/* (list $ "NODE"). It is a variable because images of earlier releases ignore that, but refuse an unknown flag. */}}
-{{- define "kvorum.anonymousVariable" -}}
-{{- if (first .).Values.allowAnonymous -}}
-- {name: KVORUM_{{ last . }}_ALLOW_ANONYMOUS, value: "true"}
-{{- end }}
 {{- end }}

@@ -9,15 +9,12 @@
 {{- end -}}
 {{- end }}
 
-{{/*
-The variable that replaces --crl-file if that Secret is the gateways': (list $ "NODE").
-
-Another CA may have signed their list, and a program does not start with such a --crl-file.
-Images up to 0.5.0 ignore the variable, whereas they would not start with its flag.
-*/}}
-{{- define "kvorum.gatewaysCRLVariable" -}}
-{{- if and (include "kvorum.nodesCRL" (first .)) (not (first .).Values.tls.crl) -}}
-- {name: KVORUM_{{ last . }}_GATEWAYS_CRL_FILE, value: /run/kvorum/crl/crl.pem}
+{{/* The flag for that Secret. Another CA may have signed the gateways' list, and a program does not start with such a --crl-file. */}}
+{{- define "kvorum.nodesCRLFlag" -}}
+{{- if and (include "kvorum.nodesCRL" .) (not .Values.tls.crl) -}}
+- --gateways-crl-file=/run/kvorum/crl/crl.pem
+{{- else -}}
+{{- include "kvorum.crlFlag" .Values.tls.crl -}}
 {{- end }}
 {{- end }}
 

@@ -28,9 +28,8 @@ spec:
             - --routes={{ $name }}-nodes.$(NAMESPACE).svc:6222
             - --metrics-listen=0.0.0.0:9100
             {{- include "kvorum.secretFlags" (list . .Values.tls.nodes) | nindent 12 }}
-            {{- include "kvorum.crlFlag" .Values.tls.crl | nindent 12 }}
+            {{- include "kvorum.nodesCRLFlag" . | nindent 12 }}
           {{- include "kvorum.env" . | nindent 10 }}
-            {{- include "kvorum.gatewaysCRLVariable" (list . "WATCH") | nindent 12 }}
           ports:
             - {name: metrics, containerPort: 9100}
           {{- include "kvorum.probes" . | nindent 10 }}

@@ -43,8 +43,10 @@ spec:
             - --metrics-listen=0.0.0.0:9100
             {{- include "kvorum.secretFlags" (list . .Values.tls.gateways) | nindent 12 }}
             {{- include "kvorum.crlFlag" $crl | nindent 12 }}
+            {{- if .Values.allowAnonymous }}
+            - --allow-anonymous
+            {{- end }}
           {{- include "kvorum.env" . | nindent 10 }}
-            {{- include "kvorum.anonymousVariable" (list . "ETCD") | nindent 12 }}
           ports:
             - {name: etcd, containerPort: 2379}
             - {name: metrics, containerPort: 9100}

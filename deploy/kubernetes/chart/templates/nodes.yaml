@@ -66,7 +66,10 @@ spec:
             - --metrics-listen=0.0.0.0:9100
             - --data-dir=/data/kvorum
             {{- include "kvorum.secretFlags" (list . .Values.tls.nodes) | nindent 12 }}
-            {{- include "kvorum.crlFlag" .Values.tls.crl | nindent 12 }}
+            {{- include "kvorum.nodesCRLFlag" . | nindent 12 }}
+            {{- if .Values.allowAnonymous }}
+            - --allow-anonymous
+            {{- end }}
             {{- if .Values.tls.clients }}
             {{- $_ := required "tls.clients needs tls.nodes" .Values.tls.nodes }}
             - --client-cert-auth
@@ -87,8 +90,6 @@ spec:
             - {{ . | quote }}
             {{- end }}
           {{- include "kvorum.env" . | nindent 10 }}
-            {{- include "kvorum.gatewaysCRLVariable" (list . "NODE") | nindent 12 }}
-            {{- include "kvorum.anonymousVariable" (list . "NODE") | nindent 12 }}
             {{- with .Values.leaderPriorities }}
             # Nodes read --config only at their start. This restarts them when it changes.
             - {name: LEADER_PRIORITIES, value: {{ toJson . | quote }}}

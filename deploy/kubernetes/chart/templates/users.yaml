@@ -32,6 +32,9 @@ spec:
         - enable
         - --password-file=/run/kvorum/root/password
         - --timeout=1h # waits for the nodes without Kubernetes' restart backoff
+        {{- range $.Values.keepAdmins }}
+        - {{ print "--keep-admin=" . | quote }}
+        {{- end }}
         {{- include "kvorum.jobFlags" $ | nindent 8 }}
       {{- include "kvorum.env" $ | nindent 6 }}
       resources: {{ toJson $.Values.resources.others }}

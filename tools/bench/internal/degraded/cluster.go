@@ -112,7 +112,6 @@ func (c *cluster) startProgram(n *node, program string, args ...string) error {
 	p := &process.Process{
 		Path: filepath.Join(c.bin, program), Args: args, LogFile: filepath.Join(c.dir, n.Name+"-"+program+".log"),
 		Launch: func(cmd *exec.Cmd) error {
-			cmd.Env = append(cmd.Environ(), process.AllowAnonymous)
 			return c.net.Inside(n.Host, cmd.Start)
 		},
 	}
