@@ -120,6 +120,7 @@ func TestUsersAndRoles(t *testing.T) {
 	}{
 		{"user key " + key, 1, "", "exists"},
 		{"auth status", 0, "ENABLED  REVISION  USER\nfalse    1         -\n", ""},
+		{"role grant r read /home/{user}/ --prefix", 2, "", "only kvorum auth apply replaces {user}"},
 		{"auth enable", 2, "", "--password-file"},
 		{"auth enable --password-file " + password, 0, "", "--user root"},
 		{"auth status", 0, "ENABLED  REVISION  USER\ntrue     3         -\n", ""},

@@ -49,7 +49,8 @@ func TestCert(t *testing.T) {
 		{"cert ensure --dir DIR/more user=bob root=x", 2, "", "root=x: want KIND=NAME"},
 		{"cert show DIR/more/n1.crt", 0, "names    node.kvorum, x, y\n", ""},
 		{"cert revoke --dir DIR", 2, "", "or --none"},
-		{"cert revoke --dir DIR --none", 0, "DIR/crl.pem  the revocation list", "started a new list"},
+		{"cert revoke --dir DIR --none", 0, "DIR/crl.pem  the revocation list", ""}, // cert init has started it
+		{"cert revoke --dir DIR/more --none", 0, "DIR/more/crl.pem  the revocation list", "started a new list"},
 		{"cert revoke --dir DIR nobody", 1, "", `for the name "nobody"`},
 		{"cert revoke --dir DIR alice", 0, "user alice, valid until", ""},
 		{"cert renew --dir DIR --all", 0, "DIR/gw.crt\nDIR/n1.crt\nare renewed", "DIR/alice.crt is revoked"},

@@ -53,7 +53,7 @@ func TestAuthEnableSucceedsAfterAnEqualRun(t *testing.T) {
 	var enabled atomic.Bool
 	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		api.SubjectAuthStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.AuthStatusResponse{Enabled: enabled.Load()}) },
-		api.SubjectAuthList:   func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindUserNotFound, "there is no such user")) },
+		api.SubjectAuthList:   func(*nats.Msg) *nats.Msg { return answer(&kvpb.AuthListResponse{}) },
 		api.SubjectAuthChange: func(*nats.Msg) *nats.Msg {
 			enabled.Store(true)
 			return refuse(api.Errorf(api.KindUnauthenticated, "authentication was enabled"))

@@ -7,11 +7,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
+
+// loginWithin bounds the wait for a node to close an anonymous connection after authentication was enabled.
+const loginWithin = 10 * time.Second
 
 // enabling has the flags of auth enable.
 type enabling struct {
@@ -91,16 +96,27 @@ func (e enabling) commit(ctx context.Context, s *command.Session, login *client.
 		s.Logf("removed root's nkeys %s: if they are yours, restore them with kvorum user passwd root --nkey KEY,... --new-password-file FILE", strings.Join(removed, ","))
 	}
 	s.Logf("authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add", command.UserVariable)
-	// The users are read again, because anybody could change them until now.
-	all, err := c.Users(ctx)
+	all, err := usersAfterEnabling(ctx, c) // anybody could change them until now
 	if err != nil {
-		return fmt.Errorf("cannot list the users that can log in: check them with kvorum user list: %w", err)
+		s.Logf("cannot list the users that can log in, so check them with kvorum user list: %v", err)
 	}
 	reportUsers(s, all.GetUsers())
 	if names := unnamedAdmins(all.GetUsers(), e.keptAdmins); names != nil {
 		return fmt.Errorf("%s got the role root while this command ran: remove what is not yours with kvorum user delete NAME", strings.Join(names, " and "))
 	}
 	return printChange(s, resp)
+}
+
+// usersAfterEnabling lists the users. It retries while the connection is anonymous, until the node has closed it and the client
+// has logged in again.
+func usersAfterEnabling(ctx context.Context, c *client.Client) (all *kvpb.AuthListResponse, err error) {
+	retrying, cancel := context.WithTimeout(ctx, loginWithin)
+	defer cancel()
+	wait.Poll(retrying, 50*time.Millisecond, func() bool {
+		all, err = c.Users(ctx)
+		return !errors.Is(err, client.ErrUnauthenticated)
+	})
+	return all, err
 }
 
 // rootLogin returns the user root, or nil if there is none, and its new login without a password. Anybody may have given root a
