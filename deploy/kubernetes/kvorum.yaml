@@ -4,6 +4,8 @@
 #     --from-literal=password="$(head -c 24 /dev/urandom | base64)"
 #   kubectl apply -f deploy/kubernetes/kvorum.yaml
 #
+# If the Job kvorum-users has not finished, as with a wrong image, delete it before you apply this file again.
+#
 # This file is generated. Change the chart, and run in tests/kubernetes: GOWORK=off go test -run TestManifests -update .
 ---
 apiVersion: v1
@@ -507,11 +509,11 @@ spec:
   ports:
     - {name: etcd, port: 2379, targetPort: etcd, appProtocol: tcp}
 ---
-# Enables authentication, which is idempotent. A Job is immutable, so its name depends on its pod.
+# Enables authentication, which is idempotent. A Job is immutable, so it is deleted when it has finished.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: kvorum-users-8eeb5dcf
+  name: kvorum-users
   labels:
     app.kubernetes.io/component: users
     app.kubernetes.io/instance: kvorum
@@ -519,6 +521,7 @@ metadata:
     app.kubernetes.io/name: kvorum
 spec:
   backoffLimit: 20
+  ttlSecondsAfterFinished: 0
   template:
     metadata:
       labels:

@@ -132,7 +132,7 @@ test("closing does not wait for a server that has stopped reading", { timeout: P
 
 test("protected mode is reported at once", async (t) => {
   const address = await listen(t, (socket) => {
-    socket.write('INFO {"max_payload":1048576,"headers":true}\r\n');
+    socket.write('INFO {"version":"2.15.4","max_payload":1048576,"headers":true}\r\n');
     createInterface(socket).on("error", () => undefined).on("line", (line) => {
       if (line === "PING") socket.end("-ERR 'protected mode: enable authentication (authorization violation)'\r\n");
     });

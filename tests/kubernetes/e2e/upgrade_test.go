@@ -22,7 +22,7 @@ func checkOut(release string) string {
 	return `mkdir release && git -C "$REPOSITORY" archive ` + release + " deploy | tar -x -C release\n"
 }
 
-// The last release gets this chart and then these programs, and is rolled back, while clients write.
+// The last release gets this chart, is rolled back, and then gets the chart and these programs, while clients write.
 func testUpgrade(t *testing.T, c *cluster) {
 	const release = lastRelease
 	sh, k := c.shell(t, "upgrade"), startKubelet(t, c, "upgrade")
@@ -34,7 +34,7 @@ func testUpgrade(t *testing.T, c *cluster) {
 	w := startWrites(t, cl)
 	const identity = "kubectl get statefulset/kvorum pvc/data-kvorum-0 -o jsonpath={..metadata.uid}\n" + secret
 	before := sh.run(identity)
-	for _, step := range []string{helmUpgrade + " --dry-run=client", helmUpgrade, helmUpgrade + " --set image=kvorum:2", "helm rollback kvorum 1"} {
+	for _, step := range []string{helmUpgrade + " --dry-run=client", helmUpgrade, "helm rollback kvorum 1", helmUpgrade + " --set image=kvorum:2"} {
 		sh.run(step + rollout)
 		k.awaitVoters(cl, 3)
 		w.awaitProgress()

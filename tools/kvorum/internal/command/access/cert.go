@@ -2,6 +2,8 @@ package access
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -58,6 +60,11 @@ func certInit(s *command.Session, f certFlags, _ []string) error {
 	a, err := authority.Create(f.dir, f.force)
 	if err != nil {
 		return err
+	}
+	if f.force { // a service with only the new CA could not verify the list of the replaced one, and would not start
+		if err := os.Remove(filepath.Join(f.dir, "crl.pem")); err != nil && !os.IsNotExist(err) {
+			return err
+		}
 	}
 	list, _, err := a.Revoke()
 	if err != nil {
