@@ -56,7 +56,7 @@ func testGeneratedSecret(t *testing.T, c *cluster) {
 	sh.run("helm template" + values + ",image=kvorum:2" + apply + awaitSecret + awaitUsers + rollout)
 	sh.expect(secret, before)
 
-	sh.run("kubectl delete statefulset,service,job,pdb,serviceaccount,role,rolebinding --selector app.kubernetes.io/instance=kvorum --cascade=foreground")
+	sh.run("kubectl delete statefulset,deployment,service,job,pdb,serviceaccount,role,rolebinding --selector app.kubernetes.io/instance=kvorum --cascade=foreground")
 	sh.run("helm install" + values + "\n" + helmUpgrade + " --dry-run=client\n" + helmUpgrade + "\nhelm rollback kvorum 1" + awaitUsers + rollout)
 	sh.expect(secret, before)
 	k.awaitVoters(k.connect(nats.UserInfo("root", sh.run(password))), 1)
