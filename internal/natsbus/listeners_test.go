@@ -140,3 +140,17 @@ func TestListenersOwnAddressIsAnAllowedOrigin(t *testing.T) {
 		}
 	}
 }
+
+func TestMachinesAddressesAreAllowedOrigins(t *testing.T) {
+	allowed := new(Doors).allowedOrigins("0.0.0.0", 8222)
+	addresses, err := net.InterfaceAddrs()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, a := range addresses {
+		host, _, _ := strings.Cut(a.String(), "/")
+		if origin := "http://" + net.JoinHostPort(host, "8222"); !slices.Contains(allowed, origin) {
+			t.Errorf("%s is not among %v", origin, allowed)
+		}
+	}
+}

@@ -15,7 +15,7 @@ users:
   bob: {roles: [home], no_password: true}
   job: {no_password: true}
 roles:
-  home: {read: [/shared/], readwrite: ["/home/{user}/"], write: ["/mail/{user}/last"]}
+  home: {read: [/shared/], readwrite: ["/private/{user}/"], write: ["/mail/{user}/last"]}
 `)))
 	var got []string
 	for _, r := range f.Roles {
@@ -30,20 +30,20 @@ roles:
 	}
 	must.DeepEqual(t, got, []string{
 		"home READ /shared/-/shared0",
-		"home/ann READWRITE /home/ann/-/home/ann0", "home/ann WRITE /mail/ann/last-",
-		"home/bob READWRITE /home/bob/-/home/bob0", "home/bob WRITE /mail/bob/last-",
+		"home/ann READWRITE /private/ann/-/private/ann0", "home/ann WRITE /mail/ann/last-",
+		"home/bob READWRITE /private/bob/-/private/bob0", "home/bob WRITE /mail/bob/last-",
 		"ann has home", "ann has home/ann", "bob has home", "bob has home/bob",
 	})
 }
 
 func TestUnsafePrivateRolesAreRefused(t *testing.T) {
-	const home = `home: {read: ["/home/{user}/"]}`
+	const home = `home: {read: ["/private/{user}/"]}`
 	for want, c := range map[string]struct{ roles, user string }{
-		"a slash must follow":        {`home: {read: [{prefix: "/home/{user}"}]}`, "ann"},
+		"a slash must follow":        {`home: {read: [{prefix: "/private/{user}"}]}`, "ann"},
 		"a slash in its name":        {home, "ann/a"},
 		"the file has that role too": {home + ", home/ann: {}", "ann"},
 		"that name exceeds":          {home, strings.Repeat("a", 254)},
-		"always permits everything":  {`root: {read: ["/home/{user}/"]}`, "ann"},
+		"always permits everything":  {`root: {read: ["/private/{user}/"]}`, "ann"},
 	} {
 		_, err := Parse("users.yaml", fmt.Appendf(nil, "roles: {%s}\nusers: {%s: {roles: [home], no_password: true}}", c.roles, c.user))
 		if err == nil || !strings.Contains(err.Error(), want) {

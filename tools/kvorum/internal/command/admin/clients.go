@@ -86,13 +86,8 @@ func listClients(ctx context.Context, s *command.Session, ask *kvpb.ClientsReque
 func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 	var users []string
 	total := int64(0)
-	unexplained := map[string]int64{} // by user: the refusals that no listed connection shows
-	for _, c := range resp.Connections {
-		unexplained[c.User] -= c.Usage.GetRefusals()
-	}
 	for _, u := range resp.Users {
 		users = append(users, fmt.Sprintf("%s\t%d\t%s", userText(u.Name), u.Connections, usageCells(u.Usage, false)))
-		unexplained[u.Name] += u.Usage.GetRefusals()
 		total += u.Connections
 	}
 	lines := slices.Concat(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), []string{""}, connectionLines(resp, width))
@@ -106,6 +101,13 @@ func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 func connectionLines(resp *kvpb.ClientsResponse, width int) (lines []string) {
 	if len(resp.Connections) == 0 {
 		return nil
+	}
+	unexplained := map[string]int64{} // by user: the refusals that no listed connection shows
+	for _, u := range resp.Users {
+		unexplained[u.Name] += u.Usage.GetRefusals()
+	}
+	for _, c := range resp.Connections {
+		unexplained[c.User] -= c.Usage.GetRefusals()
 	}
 	var connections []string
 	for _, c := range resp.Connections {
