@@ -110,6 +110,23 @@ func TestRolloutWaitsForTheReload(t *testing.T) {
 	must.Equal(t, f.read("conf/db"), "b 1")
 }
 
+// After the delete, the store has the keys that the server has last reported as applied, but its files have one more.
+func TestRolloutWaitsForTheRemovalOfANewKey(t *testing.T) {
+	f := single(t)
+	f.put(tree{"/app/pool": "10"})
+	f.background(f.kvorum("sync", "/app/", "conf", "--reload", "cat conf/* >runs; while [ -e hang ]; do sleep 0.1; done", "--report", "/rollout/a"))
+	f.run(0, "1 of 1", "rollout", "/rollout/")
+	f.write(tree{"hang": ""})
+	f.put(tree{"/app/debug": "true"})
+	f.awaitFile("runs", "true10")
+	f.await("the report of the update", func() bool { return strings.Contains(f.keys("/rollout/")["a"], "applying") })
+	f.put(nil, "/app/debug")
+	f.match(f.timedOutRollout(), `^a +waiting +revision \d+, and applies a later one$`)
+	f.must(os.Remove(f.path("hang")))
+	f.run(0, "1 of 1", "rollout", "/rollout/")
+	must.Equal(t, f.read("runs"), "10")
+}
+
 func TestRolloutOfVariables(t *testing.T) {
 	f := single(t)
 	f.put(tree{"/app/pool": "10"})

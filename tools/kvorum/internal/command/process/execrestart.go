@@ -50,6 +50,7 @@ func (e *execution) restarting(ctx context.Context) (err error) {
 	follower.Go(func() { e.Follow(following, e.connect, r.updates) })
 	for {
 		started := r.valid
+		e.reporter.applying(started.Keys)
 		job, err := startJob(e.session, relay.Start, e.Command, started.Variables)
 		if err != nil {
 			e.reporter.failedFinally(started.Keys, stepStart, 0)

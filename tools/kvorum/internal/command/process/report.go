@@ -22,6 +22,9 @@ type report struct {
 	Keys     []string `json:"keys,omitempty"`
 	version           // of the keys that the server runs; zero if it runs none yet
 	Failed   *failure `json:"failed,omitempty"`
+	// Applying is set while the server installs a version with more keys. If those are deleted again, the store has the keys of
+	// version once more, although the server no longer runs them. Every other change leaves a later mod revision or fewer keys.
+	Applying bool `json:"applying,omitempty"`
 	// Conflict is set only in a conflict key, which a server writes while another one has taken its report's key.
 	Conflict string `json:"conflict,omitempty"`
 }

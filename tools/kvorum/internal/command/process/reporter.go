@@ -1,6 +1,7 @@
 package process
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -77,20 +78,28 @@ func startReporter(ctx context.Context, s *command.Session, key string, prefixes
 // use makes c the connection for the reports. The connection that it replaces may be closed.
 func (r *reporter) use(c *client.Client) { r.update(func() { r.client = c }) }
 
+// applying reports that the server begins to install keys, if a rollout needs to know that.
+func (r *reporter) applying(keys keyset.Set) {
+	r.update(func() {
+		r.report.Applying = r.report.Failed == nil && r.report.Revision != 0 && (r.report.Applying || keys.Len() > int(r.report.Count))
+	})
+}
+
 // applied reports that the server runs keys.
 func (r *reporter) applied(keys keyset.Set) {
-	r.update(func() { r.report.version, r.report.Failed = versionOf(keys), nil })
+	r.update(func() { r.report.version, r.report.Failed, r.report.Applying = versionOf(keys), nil, false })
 }
 
 // failed reports that the server could not apply keys. exitCode is 0 if the step has none.
 func (r *reporter) failed(keys keyset.Set, step string, exitCode int) {
-	r.update(func() { r.report.Failed = &failure{versionOf(keys), step, exitCode} })
+	r.update(func() { r.report.Failed, r.report.Applying = &failure{versionOf(keys), step, exitCode}, false })
 }
 
 // failedFinally is like failed, for a process that exits now. Its report stays until the lease expires, so a rollout can read it.
 func (r *reporter) failedFinally(keys keyset.Set, step string, exitCode int) {
 	r.update(func() {
-		r.report.version, r.report.Failed, r.leave = version{}, &failure{versionOf(keys), step, exitCode}, true
+		r.report.version, r.report.Failed, r.report.Applying = version{}, &failure{versionOf(keys), step, exitCode}, false
+		r.leave = true
 	})
 }
 
@@ -100,7 +109,10 @@ func (r *reporter) update(change func()) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	change()
+	before, previous := r.report.encode(), r.client
+	if change(); r.client == previous && bytes.Equal(r.report.encode(), before) {
+		return
+	}
 	select {
 	case r.changed <- struct{}{}:
 	default:

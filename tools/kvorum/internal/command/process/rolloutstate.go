@@ -133,6 +133,8 @@ func (r *rollout) judge(e reportEvent, previous server) server {
 			s.Detail += "; still runs " + runs
 		}
 		return s
+	case e.report.Applying && revision < r.target.revision:
+		return server{State: stateWaiting, Revision: revision, Detail: runs + ", and applies a later one"}
 	case r.target.reachedBy(e.report.version, spans):
 		return server{State: stateApplied, Revision: revision, Detail: runs}
 	case revision == 0:

@@ -59,6 +59,8 @@ func TestStateOfAServer(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"revision":40,"count":2,"cluster_uid":"u"`:       "applied revision 40",
 		`"revision":"60","count":"9","later":true`:        "applied revision 60",
+		`"revision":40,"count":2,"applying":true`:         "waiting revision 40, and applies a later one",
+		`"revision":60,"count":2,"applying":true`:         "applied revision 60",
 		`"revision":39,"count":2`:                         "waiting revision 39",
 		`"revision":45,"count":3`:                         "waiting revision 45",
 		`"revision":60,"count":2,"cluster_uid":"v"`:       "waiting revision 60 of another store",

@@ -230,6 +230,7 @@ func (o *syncOptions) runDir(ctx context.Context, s *command.Session, config fil
 		}
 		defer view.Close()
 		return filesync.Schedule{Debounce: debounce, Logf: s.Logf}.Follow(ctx, view, func(ctx context.Context, keys keyset.Set) error {
+			reporter.applying(keys)
 			err := syncer.Update(ctx, keys)
 			switch failed, isHook := errors.AsType[*hook.Error](err); {
 			case ctx.Err() != nil: // the interruption has ended the check
