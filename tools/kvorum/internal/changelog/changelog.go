@@ -55,6 +55,11 @@ func Patch(e client.Event, width int) string {
 			fmt.Fprintln(&b, f[0], f[1])
 		}
 	}
+	if !e.Delete {
+		for _, line := range expiryChange(e.Prev, &e.KV) {
+			fmt.Fprintln(&b, line)
+		}
+	}
 	var before []byte
 	from, to := noFile, noFile
 	if e.Prev != nil {

@@ -3,6 +3,7 @@ package changelog
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -19,12 +20,15 @@ func was(value string) *client.KeyValue {
 func TestPatch(t *testing.T) {
 	created, deleted := put("a", nil), put("", was("a"))
 	created.KV.CreateRevision, deleted.Delete, deleted.KV.CreateRevision = 5, true, 0
+	expiring := put("a", was("a"))
+	expiring.KV.TTL = time.Minute
 	const files = "--- /k\trevision 3\n+++ /k\trevision 5\n"
 	for want, e := range map[string]client.Event{
 		"put /k\n" + files + "@@ -1 +1 @@\n-a\n+b\n":                                                              put("b", was("a")),
 		"put /k\n" + files + "@@ -1 +1 @@\n-a\n+a\n\\ No newline at end of file\n":                                put("a", was("a\n")),
 		"put /k\n--- /dev/null\n+++ /k\trevision 5\n@@ -0,0 +1 @@\n+a\n":                                          created,
 		"delete /k\n--- /k\trevision 3\n+++ /dev/null\n@@ -1 +0,0 @@\n-a\n":                                       deleted,
+		"put /k\n~ /k had no lease or TTL, and gets a TTL of 1m0s\nThe value is unchanged.\n":                     expiring,
 		"put /k\nThe value is unchanged.\n":                                                                       put("a", was("a")),
 		"put /k\nBinary value: 1 bytes before, 2 after.\nBefore: a\nAfter:  \"\\x00\\xff\"\n":                     put("\x00\xff", was("a")),
 		"put /k\nThe previous value is no longer stored.\n--- /dev/null\n+++ /k\trevision 5\n@@ -0,0 +1 @@\n+b\n": put("b", nil),

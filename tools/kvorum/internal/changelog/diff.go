@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
@@ -36,10 +37,7 @@ func Preview(c changeset.Change, width int) (lines []string) {
 	if c.To != nil {
 		after, to = c.To.Value, key
 	}
-	var expiry []string
-	if c.From != nil && c.To != nil && expiryText(c.From) != expiryText(c.To) {
-		expiry = []string{fmt.Sprintf("~ %s had %s, and gets %s", key, expiryText(c.From), expiryText(c.To))}
-	}
+	expiry := expiryChange(c.From, c.To)
 	switch {
 	case c.From != nil && c.To != nil && bytes.Equal(before, after):
 		if expiry == nil {
@@ -57,6 +55,14 @@ func Preview(c changeset.Change, width int) (lines []string) {
 		lines = append(lines, "+ "+key+" "+y)
 	}
 	return append(lines, expiry...)
+}
+
+// expiryChange returns the line that shows a key's changed lease or TTL, if there is one. from and to may be nil.
+func expiryChange(from, to *client.KeyValue) []string {
+	if from == nil || to == nil || expiryText(from) == expiryText(to) {
+		return nil
+	}
+	return []string{fmt.Sprintf("~ %s had %s, and gets %s", term.QuoteKey(to.Key), expiryText(from), expiryText(to))}
 }
 
 func expiryText(kv *client.KeyValue) string {
@@ -83,7 +89,7 @@ func valueTexts(before, after []byte, width, indent int) (x, y string) {
 		case !isText(value) && len(value) > binaryBytesMax:
 			return fmt.Sprintf("(binary, %d bytes, SHA-256 %x)", len(value), sha256.Sum256(value))
 		case s == "" || s[0] == ' ' || strings.Contains(s, "\t") || needsQuotes(s):
-			return strconv.Quote(s)
+			return quote(s)
 		case width == 0:
 			return term.Quote(s)
 		}
@@ -96,9 +102,28 @@ func valueTexts(before, after []byte, width, indent int) (x, y string) {
 	return x, y
 }
 
+// isHidden reports whether a character that Go counts as printable may not be noticed: a filler, a variation selector, or a
+// combining accent, with which a letter looks like its precomposed form.
+func isHidden(r rune) bool {
+	return r >= utf8.RuneSelf && unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector, unicode.Inherited)
+}
+
+// quote is like strconv.Quote, and also escapes the hidden characters.
+func quote(s string) string {
+	var b strings.Builder
+	for _, r := range strconv.Quote(s) {
+		if isHidden(r) {
+			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
 // needsQuotes reports whether a line has something that cannot be seen, or could be mistaken for the quoted form of such a line.
 func needsQuotes(line string) bool {
-	if !utf8.ValidString(line) || strings.TrimRight(line, " \t") != line || strings.ContainsFunc(line, func(r rune) bool { return r != '\t' && !strconv.IsPrint(r) }) {
+	if !utf8.ValidString(line) || strings.TrimRight(line, " \t") != line || strings.ContainsFunc(line, func(r rune) bool { return r != '\t' && (!strconv.IsPrint(r) || isHidden(r)) }) {
 		return true
 	}
 	unquoted, err := strconv.Unquote(line)
@@ -212,7 +237,7 @@ func (st style) texts(lines, others []string) []string {
 			text = strings.TrimSuffix(text, "\r")
 		}
 		if st.quote && (needsQuotes(text) || (strings.Contains(text, "\t") && similar[words(text)])) {
-			text = strconv.Quote(text)
+			text = quote(text)
 		}
 		texts[i] = text
 	}

@@ -39,6 +39,8 @@ func TestPreview(t *testing.T) {
 		"a file with CRLF":   {was("1\r\n2\r\n"), was("1\r\n3\r\n"), files + "@@ -1,2 +1,2 @@\n 1\n-2\n+3\n", ""},
 		"a tab":              {was("\t1\n\t2\n"), was("\t1\n       2\n"), files + "@@ -1,2 +1,2 @@\n \t1\n-\"\\t2\"\n+       2\n", ""},
 		"control characters": {was("1\n2\n"), was("1\n2\x1b[2K\u200b\n"), files + "@@ -1,2 +1,2 @@\n 1\n-2\n+\"2\\x1b[2K\\u200b\"\n", ""},
+		"a combining accent": {was("caf\u00e9"), was("cafe\u0301"), "- /k caf\u00e9\n" + `+ /k "cafe\u0301"`, ""},
+		"a filler":           {was("1\n2\n"), was("1\n2\u3164\ufe0f\n"), files + "@@ -1,2 +1,2 @@\n 1\n-2\n" + `+"2\u3164\ufe0f"` + "\n", ""},
 		"a long line": {
 			was("a\n" + long + "1" + long), was("a\n" + long + "2" + long),
 			files + "@@ -1,2 +1,2 @@\n a\n-" + long + "1" + long + "\n+" + long + "2" + long + "\n",
