@@ -218,6 +218,26 @@ func TestLockWaiterOutlivesItsNode(t *testing.T) {
 	}
 }
 
+// A user's waiter has no message id, and no other node can reach it. So it learns its lease before its node stops.
+func TestLockWaiterOfAUserIsToldAtAStop(t *testing.T) {
+	t.Parallel()
+	c, leader, _ := startRelaying(t, harness.Options{})
+	root := c.EnableUsers(harness.User("web", "secret", "root")...)
+	nc, inbox := logInAsWeb(t, c, leader), nats.NewInbox()
+	awaitWrite(c, nc)
+	sendOnce(t, nc, inbox, "kv.lock.job", `{"ttl":"1h"}`, nil)()
+	reply := sendOnce(t, nc, inbox, "kv.lock.job", `{"ttl":"1h","wait":"60s"}`, nil)
+	queued := func() int { return len(must.In(t).Get(root.Range(bounded(t), client.Prefix("/job/"))).KVs) }
+	waittest.Until(t, "the waiter to queue", func() bool { return queued() == 2 })
+
+	c.Nodes[leader].Terminate()
+	var got kvpb.LockResponse
+	if m := reply(); kvjson.Unmarshal(m.Data, &got) != nil || got.Held || got.Lease == 0 {
+		t.Errorf("the waiter gets %v %s", m.Header, m.Data)
+	}
+	must.Equal(t, queued(), 2)
+}
+
 // Two connections flood a follower in a container of 256 MiB while the leader hangs.
 func TestFloodWhileTheLeaderHangs(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "192MiB")

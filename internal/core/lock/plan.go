@@ -96,7 +96,7 @@ func ErrGone(w Waiter, leaseGone bool) error {
 }
 
 // ErrMoved is the error of everybody who waits on a node that leads no longer.
-func ErrMoved() error {
+func ErrMoved() *api.Error {
 	return api.Errorf(api.KindUnavailable, "the leader changed while the request was waiting: retry with the same Nats-Msg-Id to keep the place in the queue")
 }
 

@@ -47,7 +47,7 @@ type holder struct {
 // ErrNoLeader is the error of a request that no leader accepted. Clients also quote this error as the cause of a timeout, when an
 // earlier attempt may have taken effect. So the text describes the cluster's state, and says neither that the request had no
 // effect nor that the request should be repeated.
-func ErrNoLeader(what string) error {
+func ErrNoLeader(what string) *api.Error {
 	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so no new %s is accepted: check `kvorum status` if the error persists", what)
 }
 

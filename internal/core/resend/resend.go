@@ -197,6 +197,28 @@ func (q *Queue[T]) Send(now int64) (attempts []Attempt[T]) {
 	return attempts
 }
 
+// Waiters returns the calls that have Waits set and no verdict, in their order.
+func (q *Queue[T]) Waiters() (calls []*Call[T]) {
+	for id, t := range q.sent {
+		if t.call.latest == id {
+			calls = append(calls, t.call)
+		}
+	}
+	for _, s := range q.backlog {
+		calls = append(calls, s.waiting...)
+	}
+	calls = slices.DeleteFunc(calls, func(c *Call[T]) bool { return !c.Waits || c.done })
+	slices.SortFunc(calls, byNumber)
+	return calls
+}
+
+// SendAgain queues another attempt of a call that awaits an answer, if that is safe. The earlier answer still counts.
+func (q *Queue[T]) SendAgain(now int64, c *Call[T]) {
+	if c.latest != 0 && c.Idempotent {
+		q.repeat(now, c)
+	}
+}
+
 // end forgets a call that has its verdict. It may stay in stream.waiting until that is next read.
 func (q *Queue[T]) end(c *Call[T]) {
 	c.done = true

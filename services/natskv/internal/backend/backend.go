@@ -89,9 +89,6 @@ func (c *call) ordered() bool { return c.Subject == api.SubjectBucketWrite && !c
 // protobuf is the header of most reads. It is shared, and must not be modified.
 var protobuf = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 
-// yes is the value of api.HeaderOrdered. Without that header, a former leader of 0.10.0 would forward writes out of order.
-var yes = []string{"true"}
-
 func (c *call) header() nats.Header {
 	stamped := c.MayBeRepeat || c.Principal != ""
 	if !c.Write && !stamped {
@@ -100,9 +97,6 @@ func (c *call) header() nats.Header {
 	h := nats.Header{api.HeaderContentType: protobuf[api.HeaderContentType]}
 	if c.Write {
 		h[api.HeaderSender] = []string{c.sender()}
-	}
-	if c.ordered() {
-		h[api.HeaderOrdered] = yes
 	}
 	if stamped {
 		h[stamp.Header] = []string{c.stamp.String()}

@@ -73,6 +73,9 @@ func (c *call) take(a *Record) resend.Outcome {
 	case outcome == resend.Deferred, outcome == resend.Refused && c.retries.cover(e):
 		c.refusal = e
 		return resend.Deferred
+	case c.claimed && e != nil && e.Kind == api.KindOverloaded: // if the call ended, its client would not be told that it has the lock
+		c.refusal = e
+		return resend.Deferred
 	}
 	return outcome
 }
@@ -113,7 +116,7 @@ func (r *Relay) takeRefusal(m *nats.Msg) {
 	r.refuse(first, last, cmp.Or(api.ParseError(m.Header, m.Data), errNoLeader))
 }
 
-var errNoLeader = member.ErrNoLeader("request").(*api.Error)
+var errNoLeader = member.ErrNoLeader("request")
 
 // refuse answers the attempts from first to last with an error, after which they have had no effect.
 func (r *Relay) refuse(first, last uint64, e *api.Error) {

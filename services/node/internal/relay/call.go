@@ -36,6 +36,8 @@ type Request struct {
 	Done func(*nats.Msg)
 	// Retries says which refusals are not final, besides no_leader.
 	Retries Retries
+	// LockWait is the part of Timeout for which the request waits for a lock.
+	LockWait time.Duration
 
 	// These fields are as in resend.Call.
 	Source                         *resend.Source
@@ -71,6 +73,10 @@ type call struct {
 	batch   partialBatch
 	pool    *fair.Pool // nil for the request of a service
 	bytes   int64
+
+	lockWait  time.Duration
+	waitEnded bool // see Relay.EndWaits
+	claimed   bool // an attempt before the latest may have put it into the queue of a lock
 }
 
 // plain reports whether the call is a write from the bus that has no reply subject.
@@ -82,7 +88,7 @@ func newCall(q Request, now int64, node Node) *resend.Call[call] {
 	c := &resend.Call[call]{
 		Request: call{
 			op: q.Op, record: Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data},
-			sender: q.Sender, done: q.Done, retries: q.Retries, arrived: now, bytes: callBytes + int64(m.Size()),
+			sender: q.Sender, done: q.Done, retries: q.Retries, arrived: now, bytes: callBytes + int64(m.Size()), lockWait: q.LockWait,
 		},
 		Source: q.Source, Timeout: max(q.Timeout, resend.Grace), LeaderWait: q.LeaderWait, QueueWait: q.QueueWait, Waits: q.Waits,
 	}
@@ -143,9 +149,13 @@ func HasID(h nats.Header) bool {
 	return false
 }
 
-// replyLimit returns the size of the largest reply that can reach the client of a call.
-func (r *Relay) replyLimit(c *call) int {
+func (c *call) principal() string {
 	_, subject := natsbus.CutStamp(c.record.Subject)
 	principal, _ := natsbus.Sender(subject)
-	return cmp.Or(r.Clients.ReplyLimit(principal, c.record.Header), api.MaxPayloadBytes)
+	return principal
+}
+
+// replyLimit returns the size of the largest reply that can reach the client of a call.
+func (r *Relay) replyLimit(c *call) int {
+	return cmp.Or(r.Clients.ReplyLimit(c.principal(), c.record.Header), api.MaxPayloadBytes)
 }

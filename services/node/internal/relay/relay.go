@@ -14,6 +14,7 @@ package relay
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
@@ -138,6 +140,26 @@ func (r *Relay) Backlogged() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.queue.Backlogged()
+}
+
+// EndWaits makes the leader answer the requests for locks that have no message id of their own, as if their waits were over. It
+// returns when they are answered, or when ctx ends. A node calls it before it stops, because their clients could not find their
+// places in the queues again. Anonymous clients go on waiting unless all is set: the leader can tell them directly.
+func (r *Relay) EndWaits(ctx context.Context, all bool) {
+	wait.Until(ctx, func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		waiters := slices.DeleteFunc(r.queue.Waiters(), func(c *resend.Call[call]) bool { return !all && c.Request.principal() == auth.Anonymous })
+		for _, c := range waiters {
+			if !c.Request.waitEnded {
+				c.Request.waitEnded = true
+				r.queue.SendAgain(r.now(), c)
+				r.wake.Notify()
+			}
+		}
+		return len(waiters) == 0
+	})
+	_ = r.replies.Flush() // fails only if the connection is closing
 }
 
 // PlainBytes returns the size of the unfinished writes from the bus that have no reply subject.

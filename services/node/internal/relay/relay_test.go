@@ -193,9 +193,42 @@ func TestRefusedPartsOfABatchGoToTheNextLeader(t *testing.T) {
 	}
 }
 
+// A new leader gets all of a user's waiters at once, which may be more than the user's rate allows.
+func TestOverloadEndsOnlyAWaiterWithoutAPlace(t *testing.T) {
+	f := startFollower(t)
+	waiter, overloaded := request("client", api.SubjectLock+"a", 1, nil), &api.Error{Kind: api.KindOverloaded, RetryAfter: time.Second}
+	waiter.Source, waiter.Waits = nil, true
+	f.Take(waiter)
+	f.flush()
+	must.Equal(t, f.answer(f.next("b"), overloaded.Header()).Header.Get(api.HeaderError), string(api.KindOverloaded))
+
+	f.Take(waiter)
+	f.flush()
+	first := f.next("b")
+	f.Follow("c", 2)
+	f.flush()
+	f.takeAnswer(&Record{attempt: f.next("c").attempt, Header: overloaded.Header(), Data: overloaded.Body()})
+	must.Equal(t, f.Backlogged(), true)
+	waittest.Until(t, "another attempt", func() bool { f.flush(); return !f.Backlogged() })
+	third := f.next("c")
+	must.Equal(t, third.AddedID, first.AddedID)
+	must.Equal(t, f.answer(third, nil).Header.Get(api.HeaderError), "")
+}
+
+func TestWritesAskAFormerLeaderNotToForwardThem(t *testing.T) {
+	f := startFollower(t)
+	for _, header := range []nats.Header{nil, {api.HeaderAdd: {"1"}}} {
+		f.Take(request("client", api.SubjectPut+"a", 1, header))
+		f.flush()
+		sent := f.next("b").Header
+		must.Equal(t, sent.Get(api.HeaderOrdered), "true")
+		must.Equal(t, sent.Get(api.HeaderAdd), header.Get(api.HeaderAdd))
+	}
+}
+
 // This node leads, and answers a waiter that has no id of its own and whose relay is in another node.
 func TestWaiterIsToldDirectly(t *testing.T) {
-	held, moved := &api.Error{}, lock.ErrMoved().(*api.Error)
+	held, moved := &api.Error{}, lock.ErrMoved()
 	for name, c := range map[string]struct {
 		subscription string
 		cutOff       bool

@@ -74,7 +74,10 @@ func (r *Relay) due(term uint64) []Relayed {
 		if a.Repeat {
 			c.record.AddedIDFloor = c.idFloor
 		}
-		c.record.attempt, c.record.Waited = a.ID, a.Waited
+		c.record.attempt, c.record.Waited, c.claimed = a.ID, a.Waited, a.Waits && a.Repeat
+		if c.waitEnded {
+			c.record.Waited = max(a.Waited, c.lockWait)
+		}
 		if c.retries == RetryOverloaded { // no client is waiting, so the leader may take its usual time
 			c.record.Waited = 0
 		}
@@ -102,6 +105,9 @@ func (r *Relay) sendFrames(to string, term uint64, requests []Relayed) {
 	frame, first := r.frame[:0], requests[0].attempt
 	for i := range requests {
 		q := &requests[i]
+		if q.Op.Ordered {
+			q.Header = ordered(q.Header)
+		}
 		frame = q.appendTo(frame)
 		if i == len(requests)-1 || len(frame)+len(requests[i+1].Data) >= frameBytes {
 			r.sendFrame(to, term, frame, first, q.attempt)
@@ -111,6 +117,19 @@ func (r *Relay) sendFrames(to string, term uint64, requests []Relayed) {
 	if cap(frame) <= 2*frameBytes {
 		r.frame = frame
 	}
+}
+
+// onlyOrdered is shared, and must not be modified.
+var onlyOrdered = nats.Header{api.HeaderOrdered: {"true"}}
+
+// ordered returns h with api.HeaderOrdered. Without it, a former leader of 0.10.0 would forward writes out of order.
+func ordered(h nats.Header) nats.Header {
+	if len(h) == 0 {
+		return onlyOrdered
+	}
+	h = maps.Clone(h)
+	maps.Copy(h, onlyOrdered)
+	return h
 }
 
 // headerAnswers names the subject for the answers to a frame.
