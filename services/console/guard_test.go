@@ -42,6 +42,24 @@ func TestOtherSites(t *testing.T) {
 	}
 }
 
+// A proxy on the console's machine connects from loopback, and can send a loopback host name, whoever is behind it.
+func TestForwardedRequestsNeedALogin(t *testing.T) {
+	s := start(t)
+	s.put("/db/a", "1")
+	deletion := s.browser().open(http.StatusOK, "/delete?key=%2Fdb%2Fa")
+	b := s.browser()
+	for _, header := range []http.Header{{"X-Forwarded-For": {"10.0.0.9"}}, {"Forwarded": {"for=10.0.0.9"}}} {
+		b.header = header
+		b.open(http.StatusSeeOther, "/key?key=%2Fdb%2Fa")
+		b.submit(deletion)
+		must.Equal(t, s.value("/db/a"), "1")
+		has(t, b.read(http.StatusForbidden, b.submit(b.open(http.StatusOK, "/login"), "user", "x", "password", "y")), "a proxy has forwarded")
+	}
+	s.enableUsers()
+	b.done(b.open(http.StatusOK, "/login?next=%2Fkeys"), "user", "alice", "password", "wonder")
+	b.open(http.StatusOK, "/key?key=%2Fdb%2Fa")
+}
+
 func TestReadOnly(t *testing.T) {
 	s := start(t)
 	s.put("/k", "v")

@@ -28,8 +28,11 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case errors.Is(err, client.ErrLoginFailed), errors.Is(err, client.ErrUnauthenticated):
 		s.showLogin(w, r, http.StatusForbidden, "Invalid user name or password.")
-	case errors.Is(err, client.ErrAuthNotEnabled) && s.cfg.restricted():
+	case errors.Is(err, client.ErrAuthNotEnabled) && s.visitors.AdmitsAnonymous(r):
 		http.Redirect(w, r, nextOf(r), http.StatusSeeOther) // there is no need to log in
+	case errors.Is(err, client.ErrAuthNotEnabled) && s.cfg.restricted():
+		s.showLogin(w, r, http.StatusForbidden, "This console has no logins, so it refuses requests that a proxy has forwarded. Run kvorum auth enable. "+
+			"If the proxy checks logins itself, make it remove the headers X-Forwarded-For and Forwarded.")
 	case errors.Is(err, client.ErrAuthNotEnabled):
 		s.showLogin(w, r, http.StatusForbidden, "Authentication is disabled. This console is reachable from other machines, so it requires authentication: run kvorum auth enable.")
 	case err != nil:

@@ -4,6 +4,9 @@ import (
 	"context"
 	"net"
 	"net/http"
+
+	"github.com/kvorum/kvorum/internal/svc/protected"
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 // HeaderRenews is set by the page's JavaScript when it refreshes a page automatically.
@@ -25,13 +28,21 @@ func KeyOf(r *http.Request) string {
 	return ""
 }
 
+// AdmitsAnonymous reports whether a request needs no login while the cluster has no authentication. A request that a proxy has
+// forwarded counts as one from another machine, so it needs a client certificate for that.
+func (vs *Visitors) AdmitsAnonymous(r *http.Request) bool {
+	return vs.Anonymous && (!protected.Forwarded(r.Header.Values) || r.TLS != nil && len(r.TLS.VerifiedChains) > 0)
+}
+
 // Of returns the visitor who has sent a request.
 func (vs *Visitors) Of(ctx context.Context, r *http.Request) (*Visitor, error) {
 	v, ok := vs.sessions.get(KeyOf(r), r.Header.Get(HeaderRenews) == "")
-	if !ok {
+	switch anonymous := vs.AdmitsAnonymous(r); {
+	case !ok && anonymous:
 		return vs.Anyone(ctx)
-	}
-	if !vs.Anonymous && !vs.Hub.OnHub() {
+	case !ok:
+		return nil, client.ErrUnauthenticated
+	case !anonymous && !vs.Hub.OnHub():
 		if err := v.checkLogin(ctx); err != nil {
 			return nil, err
 		}
