@@ -104,3 +104,19 @@ func TestAuthEnableDryRunListsTheRefusedConnections(t *testing.T) {
 	const invalid = "invalid user name or password"
 	must.DeepEqual(t, refusals, map[string]string{"wrong": invalid, "old root": invalid, "anonymous": "authentication is required"})
 }
+
+// The dry run leaves only its main connection out of the list, so it must open no other.
+func TestAuthEnableDryRunOpensOneConnection(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{OwnUsers: true})
+	nextID := func() uint64 { // a server numbers its connections
+		nc := must.In(t).Get(nats.Connect(c.URLs[1]))
+		defer nc.Close()
+		return must.In(t).Get(nc.GetClientID())
+	}
+	c.Until("a dry run that does not connect to the second node", func(context.Context) bool {
+		before := nextID()
+		harness.Run(t, "kvorum", "--server", c.URLs[0], "auth", "enable", "--dry-run")
+		return nextID() == before+1
+	})
+}

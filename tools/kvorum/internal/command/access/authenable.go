@@ -40,7 +40,11 @@ func (e enabling) run(ctx context.Context, s *command.Session) error {
 }
 
 func (e enabling) try(ctx context.Context, s *command.Session) error {
-	c, err := s.Connect(ctx)
+	var opts []client.Option
+	if e.dry { // otherwise the client tries the addresses of the other members, and those connections would be listed
+		opts = append(opts, client.GivenServersOnly())
+	}
+	c, err := s.Connect(ctx, opts...)
 	if err != nil {
 		return err
 	}
