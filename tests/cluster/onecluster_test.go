@@ -187,6 +187,29 @@ func TestOneOfThreeFoundersRestoredAlone(t *testing.T) {
 	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
 }
 
+// The other nodes in --peers are new and empty, and the former members are not listed there.
+func TestRestoreWithNewMachinesBesideTheRunningCluster(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Joiners: 2, OwnUsers: true})
+	file, node, former := saveBackupOf(t, c), c.Nodes[0], c.Nodes[1:3]
+	restored := []*harness.Process{node, c.Nodes[3], c.Nodes[4]}
+	var peers []string
+	for _, p := range restored {
+		peers = append(peers, p.Name+"="+p.Flag("--peer-listen"))
+	}
+	for _, p := range restored {
+		listOnlyItself(p)
+		p.With("--peers", strings.Join(peers, ","))
+	}
+	node.Restore(file)
+	harness.StartAll(restored)
+	expectUsageError(t, node, "other members of its former cluster still run")
+
+	harness.KillAll(former)
+	node.Start()
+	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
+}
+
 // An empty node has a member's name, and its own address in --peers. It may take over only after that member has stopped.
 func TestEmptyNodeWithTheNameOfARunningMember(t *testing.T) {
 	t.Parallel()

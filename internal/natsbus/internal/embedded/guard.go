@@ -41,7 +41,7 @@ type Guard struct {
 	contacts map[string]*contact // the refused servers of other clusters, by server id, which is new in each process
 	// duplicates has the names of the servers that were refused because another process had their name, by server id.
 	duplicates map[string]string
-	otherName  atomic.Bool // see CalledByOtherName
+	otherNames atomic.Int64 // see CallsUnderOtherNames
 }
 
 type contact struct {
@@ -65,9 +65,9 @@ func (g *Guard) registered(id uint64) {
 	}
 }
 
-// CalledByOtherName reports whether a server with the cluster secret has tried to open a route under another NATS cluster name.
+// CallsUnderOtherNames returns how often a server with the cluster secret has tried to open a route under another NATS cluster name.
 // nats-server refuses such a server before it announces its identity.
-func (g *Guard) CalledByOtherName() bool { return g.otherName.Load() }
+func (g *Guard) CallsUnderOtherNames() int64 { return g.otherNames.Load() }
 
 // run repeats CheckRoutes until the server stops, because either end of a route may learn its cluster UID only later.
 func (g *Guard) run() {

@@ -91,7 +91,7 @@ func Start(opts *server.Options, addresses []string, log *Log, password string, 
 	guard.server = e
 	if guard.Source != nil {
 		log.routeRegistered = guard.registered
-		log.otherClusterName = func() { guard.otherName.Store(true) }
+		log.otherClusterName = func() { guard.otherNames.Add(1) }
 	}
 	if err := e.Prepare(opts, addresses); err != nil {
 		return nil, err

@@ -26,8 +26,8 @@ func (b *Bus) remover() string { return cmp.Or(b.cfg.announced().UID, removedByA
 // Contacts returns the nodes of other clusters that were refused in the last seconds.
 func (b *Bus) Contacts() []identity.Contact { return b.server.Guard.Contacts() }
 
-// CalledByOtherCluster reports whether a node with this node's secret, but with another ClusterID, has tried to connect.
-func (b *Bus) CalledByOtherCluster() bool { return b.server.Guard.CalledByOtherName() }
+// CallsOfOtherClusters returns how often a node with this node's secret, but with another ClusterID, has tried to connect.
+func (b *Bus) CallsOfOtherClusters() int64 { return b.server.Guard.CallsUnderOtherNames() }
 
 // Survey asks the peer buses at the given addresses for their identities. It yields only those that have cfg's secret. If cfg has
 // a ClusterID, it also leaves out those with a different ClusterID.

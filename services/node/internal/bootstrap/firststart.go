@@ -39,12 +39,12 @@ func AwaitEmptyPeers(ctx context.Context, data *cluster.Metadata, o Options) err
 		return err
 	}
 	defer peers.Close()
-	if outsider.Alone() {
-		err = checkNoFormerMembers(ctx, outsider, peers)
-	} else {
-		err = awaitEmpty(ctx, outsider, peers, o)
+	if !outsider.Alone() {
+		if err := awaitEmpty(ctx, outsider, peers, o); err != nil {
+			return err
+		}
 	}
-	if err != nil {
+	if err := checkNoFormerMembers(ctx, outsider, peers); err != nil {
 		return err
 	}
 	return data.Update(func(m *rules.Membership) { m.Restored = false })
@@ -67,7 +67,14 @@ func checkFirstStart(v *cluster.View, alone bool, join string) error {
 // of a restored cluster: that token is meant to keep old nodes away.
 func checkNoFormerMembers(ctx context.Context, outsider *cluster.View, peers *cluster.Peers) error {
 	newToken := strings.HasPrefix(outsider.Token, cluster.RestoredTokenPrefix)
-	called := func() bool { return outsider.MetMember() || (!newToken && peers.CalledByOtherCluster()) }
+	if newToken && !outsider.Alone() {
+		return nil
+	}
+	// Earlier calls and routes may be those of nodes in --peers, which have been emptied since.
+	earlier := peers.CallsOfOtherClusters()
+	called := func() bool {
+		return (outsider.Alone() && outsider.MetMember()) || (!newToken && peers.CallsOfOtherClusters() > earlier)
+	}
 	listening, cancel := context.WithTimeout(ctx, listenFor)
 	defer cancel()
 	wait.Poll(listening, askPeersEvery, called)
