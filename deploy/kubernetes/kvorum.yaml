@@ -450,7 +450,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 10Gi}}
 ---
-# For NATS clients, which discover the individual nodes after they connect.
+# For NATS clients: one address for all nodes.
 # A NATS server speaks first, so a service mesh must not wait for the client to detect the protocol.
 apiVersion: v1
 kind: Service

@@ -20,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/handover"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/logins"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/internal/protocol/identity"
@@ -84,7 +85,8 @@ type ClientBus struct {
 	server     *embedded.Server
 	logins     *logins.Logins
 	eventRoute atomic.Pointer[LocalRoute]
-	interest   natsx.Interest // in the clients' account
+	interest   natsx.Interest     // in the clients' account
+	handover   *handover.Handover // nil before SendClientsAway
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig
@@ -195,7 +197,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		WriteDeadline: ClientWriteDeadline, WriteTimeout: server.WriteTimeoutPolicyRetry,
 		PingInterval: 20 * time.Second, MaxPingsOut: 2,
 		TLSConfig: cfg.TLS, AllowNonTLS: cfg.AllowPlain,
-		LameDuckDuration: LameDuckWithin, LameDuckGracePeriod: LameDuckWithin / 20,
+		LameDuckDuration: 2 * time.Hour, LameDuckGracePeriod: time.Hour, // see SendClientsAway
 		NoSystemAccount: true, // nobody listens, and it takes a route connection of its own
 		Cluster: server.ClusterOpts{
 			Name: cfg.ClusterName,
@@ -387,8 +389,13 @@ func (b *ClientBus) Interest(subject string) bool {
 // HasSubscription is like Interest, but ignores subscriptions with wildcards.
 func (b *ClientBus) HasSubscription(subject string) bool { return b.interest.Literal(subject) }
 
-// URL is where clients connect, nats://host:port.
-func (b *ClientBus) URL() string { return "nats://" + b.server.NATS.Addr().String() }
+// URL is where clients connect, nats://host:port. It is empty once SendClientsAway has closed the listener.
+func (b *ClientBus) URL() string {
+	if address := b.server.NATS.Addr(); address != nil {
+		return "nats://" + address.String()
+	}
+	return ""
+}
 
 // RouteAddress is where the other servers of the bus connect, host:port.
 func (b *ClientBus) RouteAddress() string { return b.server.NATS.ClusterAddr().String() }
@@ -428,29 +435,25 @@ func (b *ClientBus) RouteIDs() map[string]uint64 {
 	return ids
 }
 
-// LameDuck takes no further clients, asks those that are there to go to another
-// server, closes them within LameDuckWithin and then stops the server. It also
-// closes the connections of this process: what they still have to answer must
-// be answered before.
-func (b *ClientBus) LameDuck() {
-	b.logins.Leafs.Close()
-	embedded.Within(LameDuckWithin+embedded.StopWithin, b.server.NATS.LameDuckShutdown)
-}
-
 // Close closes all connections and stops the server. It returns within
 // StopWithin, whatever hangs.
 func (b *ClientBus) Close() {
 	closed := embedded.Within(embedded.StopWithin, func() {
-		b.mu.Lock()
-		conns := b.conns
-		b.conns, b.done = nil, true
-		b.mu.Unlock()
-		for _, nc := range conns {
-			nc.Close()
-		}
+		b.closeOwn()
 		b.server.Stop()
 	})
 	if !closed {
 		b.server.Log.Error("client bus: timed out waiting for the server to stop", "waited", embedded.StopWithin)
+	}
+}
+
+// closeOwn closes the connections of this process.
+func (b *ClientBus) closeOwn() {
+	b.mu.Lock()
+	conns := b.conns
+	b.conns, b.done = nil, true
+	b.mu.Unlock()
+	for _, nc := range conns {
+		nc.Close()
 	}
 }

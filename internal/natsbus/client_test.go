@@ -235,19 +235,6 @@ func TestClientPortTaken(t *testing.T) {
 	}
 }
 
-func TestLameDuckSendsClientsAway(t *testing.T) {
-	a := startClient(t, clientConfig("a", "127.0.0.1:0"))
-	closed, asked := make(chan struct{}), make(chan struct{})
-	dial(t, a, nats.NoReconnect(),
-		nats.LameDuckModeHandler(func(*nats.Conn) { close(asked) }),
-		nats.ClosedHandler(func(*nats.Conn) { close(closed) }))
-	listen := strings.TrimPrefix(a.URL(), "nats://")
-	a.LameDuck()
-	first(t, asked)
-	first(t, closed)
-	startClient(t, clientConfig("b", listen))
-}
-
 func TestBigValueFits(t *testing.T) {
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	inside, outside := service(t, b), dial(t, b)

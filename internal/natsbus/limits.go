@@ -36,6 +36,4 @@ const (
 	// long. Nobody waits meanwhile: each connection is written to by itself.
 	ClientPendingBytes  = 64 << 20
 	ClientWriteDeadline = 12 * time.Second
-	// LameDuckWithin is how long LameDuck takes to send the clients elsewhere.
-	LameDuckWithin = time.Second
 )

@@ -216,17 +216,21 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	}
 	gateway.end()
 	if cfg.LeaveOnStop {
+		n.sendClientsAway()
 		leaving, cancel := context.WithTimeout(work, cfg.timing().Stop())
 		n.members.Leave(leaving)
 		cancel()
 	}
 	n.members.DelayShutdown(work)
+	n.sendClientsAway()
 	n.members.LeaveIfScaledDown(work)
 	withdraw()
 	n.finishPlainWrites()
 	n.handOver(gateway)
 	stop(nil)
 	wg.Wait()
+	n.peers.Close()
+	n.clients.FinishHandover()
 	n.closeBuses() // nothing relays the clients' requests any more, so they must not stay during the checkpoint
 	failure := context.Cause(work)
 	if errors.Is(failure, context.Canceled) {
@@ -236,6 +240,13 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 		cfg.Logger.Warn("no checkpoint at the stop: the next start replays the log", "error", failure)
 	}
 	return nil
+}
+
+// sendClientsAway moves stock NATS clients to other nodes. It must be called while the node is a member and relays writes.
+func (n *Node) sendClientsAway() {
+	if !n.data.Alone() {
+		n.clients.SendClientsAway()
+	}
 }
 
 // handOver makes another node the leader, answers what still comes from those who
@@ -249,5 +260,6 @@ func (n *Node) handOver(gateway *gateway) {
 	}
 	n.server.EndWaits(ctx)
 	gateway.wait(ctx)
+	n.sendClientsAway()
 	n.server.Drain(ctx)
 }

@@ -19,6 +19,7 @@ var longTests = map[string][]string{
 	"internal/badgerstore": {"TestMetamorphicFaults"},
 	"internal/testkit/sim": {"TestBucket", "TestJourneys", "TestSeeds"},
 	"tests/cluster":        {"TestManyLeasesEndTogether"},
+	"tests/conformance":    {"TestStockClientsInARollingRestart"},
 	"tests/etcd":           {"TestFlood"},
 	"tests/module":         {"TestFromAnotherModule"},
 }

@@ -28,6 +28,7 @@ const (
 	UserService   = "service"
 	UserDelegate  = "delegate"
 	UserInternal  = "internal"
+	UserHandover  = "handover:" // followed by the name of any account
 )
 
 // PrincipalLeaf is the principal of all leaf nodes while authentication is disabled. Leaf nodes must not share the account of

@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -70,7 +71,15 @@ func Internal(srv *server.Server, name string) (*server.User, error) {
 		permissions = &server.Permissions{Publish: &server.SubjectPermission{Deny: forPrincipals}}
 	case UserDelegate:
 	default:
-		return nil, api.Errorf(api.KindInternal, "%q is not an internal user", name)
+		var ok bool
+		if account, ok = strings.CutPrefix(name, UserHandover); !ok {
+			return nil, api.Errorf(api.KindInternal, "%q is not an internal user", name)
+		}
+		// It publishes replies, which must never become requests.
+		permissions = &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{SubjectReply + ">"}}}
+		for _, token := range ReservedTokens {
+			permissions.Publish.Deny = append(permissions.Publish.Deny, token+".>")
+		}
 	}
 	acc, err := srv.LookupAccount(account)
 	if err != nil {

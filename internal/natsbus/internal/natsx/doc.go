@@ -35,7 +35,7 @@
 //   - client.nc, which the client's goroutine loads again after each read, the field conn of Go's tls.Conn, and tlsMixConn: InterceptReads.
 //   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message, and client.pa.subject and reply: Partial.
 //   - client.acc, and subscription.nm, which counts deliveries under the client's lock: Inbox.
-//   - client.out.mp and pb: SetMaxPending, Queued and Backlog.
+//   - client.out.mp and pb: SetMaxPending, Queued, Unwritten and Backlog.
 //
 // # Unexported fields (interest.go)
 //
@@ -73,6 +73,7 @@
 //   - client.go: with TrustedKeys, a reload leaves accounts and their imports alone.
 //   - client.go, operations.go: mappings are tried in order, and AddMapping replaces one in its place.
 //   - client.go: the ids of routes increase.
+//   - handover: the server goes on reading from a connection whose writes block, and keeps its routes in lame duck mode.
 //   - subscribers.go: a message from a route goes to no other route, is not mapped, and waits for no slow client.
 //     It reaches only the queue groups that it names, on a line of up to 16 times MaxControlLine.
 //   - routes.go: routes are compared by URL, and a reload sorts them in place.

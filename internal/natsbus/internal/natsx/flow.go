@@ -82,6 +82,35 @@ func PauseReading(c server.ClientAuthentication, hold func() bool) {
 	})
 }
 
+// TCPSocket is what Socket returns for an open network connection.
+type TCPSocket interface {
+	syscall.Conn
+	CloseWrite() error
+	Close() error
+}
+
+// PauseWriting makes the server's writes to a socket block until the socket is closed, or its write deadline passes. Like
+// PauseReading, it takes a lock of Go's socket, which also works below TLS and compression. It returns when it has that lock,
+// which takes until a write in progress has ended.
+func PauseWriting(socket TCPSocket) {
+	raw, err := socket.SyscallConn()
+	if err != nil { // the socket is closed
+		return
+	}
+	pending, begin := context.WithCancel(context.Background())
+	go func() {
+		defer begin()
+		_ = raw.Write(func(uintptr) bool { begin(); return false })
+	}()
+	<-pending.Done()
+}
+
+// Unwritten returns the bytes that the server has yet to write to a connection.
+func Unwritten(c server.ClientAuthentication) (bytes int64) {
+	locked(c, func(client reflect.Value) { bytes = *field[int64](client.FieldByName("out"), "pb") })
+	return bytes
+}
+
 const (
 	interruptFor     = 10 * time.Second
 	interruptHoldMax = 10 * time.Millisecond

@@ -51,16 +51,33 @@ func (i Interest) Remote(serverName, subject string) bool {
 	})
 }
 
+// EachLocal calls visit with the client or leaf node of each subscription at this server that matches a subject.
+func (i Interest) EachLocal(subject string, visit func(server.ClientAuthentication)) {
+	i.any(subject, func(client reflect.Value) bool {
+		if client.Field(indexes().route).IsNil() {
+			visit(reflect.NewAt(clientType(), client.Addr().UnsafePointer()).Interface().(server.ClientAuthentication))
+		}
+		return false
+	})
+}
+
 // Of reports whether a connection subscribes to a subject.
 func (i Interest) Of(c server.ClientAuthentication, subject string) bool {
 	return i.any(subject, func(client reflect.Value) bool { return client.UnsafeAddr() == reflect.ValueOf(c).Pointer() })
 }
 
 // Literal reports whether anybody, at any server, subscribes to exactly this subject outside a queue group.
-func (i Interest) Literal(subject string) bool {
-	subs := reflect.ValueOf(i.list.Match(subject)).Elem().Field(indexes().psubs)
+func (i Interest) Literal(subject string) bool { return i.literal(subject, false) }
+
+// RemoteLiteral is like Literal, but counts only the subscribers at other servers. The subject may have wildcards.
+func (i Interest) RemoteLiteral(subject string) bool { return i.literal(subject, true) }
+
+func (i Interest) literal(subject string, remote bool) bool {
+	x := indexes()
+	subs := reflect.ValueOf(i.list.Match(subject)).Elem().Field(x.psubs)
 	for n := range subs.Len() {
-		if string(subs.Index(n).Elem().Field(indexes().subject).Bytes()) == subject {
+		sub := subs.Index(n).Elem()
+		if string(sub.Field(x.subject).Bytes()) == subject && (!remote || !sub.Field(x.client).Elem().Field(x.route).IsNil()) {
 			return true
 		}
 	}

@@ -1,0 +1,149 @@
+package natsbus
+
+import (
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// stoppingPair starts a server that will stop, and one that stays. The first passes its clients' puts to the channel.
+func stoppingPair(t *testing.T, user string) (stops, stays *ClientBus, puts chan *nats.Msg) {
+	t.Helper()
+	start := func(name string, routes ...string) *ClientBus {
+		cfg, ports := users("7", "8").config(name, routes...), harness.FreePorts(t, 2)
+		if user == "" {
+			cfg.Login = nil
+		}
+		cfg.Doors.Leaf, cfg.Doors.Websocket = ports[0], ports[1]
+		return startClient(t, cfg)
+	}
+	stops = start("a")
+	stays = start("b", stops.RouteAddress())
+	subscribe(t, service(t, stays), api.SubjectStatus, "", func(*nats.Msg) {})
+	waittest.Until(t, "the route", func() bool { return stops.Interest(api.SubjectStatus) })
+	puts = make(chan *nats.Msg, 1)
+	for _, as := range []string{"", As("*")} {
+		subscribe(t, service(t, stops), as+api.SubjectPut+">", "q", func(m *nats.Msg) { puts <- m })
+	}
+	return stops, stays, puts
+}
+
+var waysIn = map[string]func(t *testing.T, user string, stops, stays *ClientBus) *nats.Conn{
+	"direct": func(t *testing.T, user string, stops, stays *ClientBus) *nats.Conn {
+		return connect.NATS(t, stops.URL()+","+stays.URL(), as(user), nats.DontRandomize())
+	},
+	"websocket": func(t *testing.T, user string, stops, stays *ClientBus) *nats.Conn {
+		return connect.NATS(t, "ws://"+stops.cfg.Doors.Websocket+",ws://"+stays.cfg.Doors.Websocket, as(user), nats.DontRandomize())
+	},
+	"leaf": func(t *testing.T, user string, stops, stays *ClientBus) *nats.Conn {
+		urls := []*url.URL{{Host: stops.cfg.Doors.Leaf}, {Host: stays.cfg.Doors.Leaf}}
+		for _, u := range urls {
+			if user != "" {
+				u.User = url.UserPassword(user, "secret of "+user)
+			}
+		}
+		hub := natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{
+			Remotes: []*server.RemoteLeafOpts{{URLs: urls, NoRandomize: true}}, ReconnectInterval: 10 * time.Millisecond,
+		}})
+		waittest.Until(t, "the link", func() bool { return hub.GlobalAccount().SubscriptionInterest(api.SubjectPut + "a") })
+		return connect.NATS(t, hub.ClientURL())
+	},
+}
+
+func TestAReplyFollowsItsClient(t *testing.T) {
+	for way, dial := range waysIn {
+		for _, user := range []string{"", "7"} {
+			t.Run(way+"/"+user, func(t *testing.T) {
+				stops, stays, puts := stoppingPair(t, user)
+				nc, replies := dial(t, user, stops, stays), make(chan *nats.Msg, 1)
+				go func() {
+					reply, _ := nc.Request(api.SubjectPut+"a", nil, waittest.Timeout)
+					replies <- reply
+				}()
+				put := first(t, puts)
+				stops.SendClientsAway()
+				must.OK(t, put.RespondMsg(&nats.Msg{Header: nats.Header{"Kv-Revision": {"2"}}, Data: []byte("done")}))
+				must.OK(t, put.Sub.Drain())
+				waittest.Until(t, "the reply to be sent", func() bool { return !put.Sub.IsValid() })
+				stops.FinishHandover()
+				stops.Close()
+				if reply := first(t, replies); reply == nil || string(reply.Data) != "done" || reply.Header.Get("Kv-Revision") != "2" {
+					t.Errorf("the reply is %+v", reply)
+				}
+			})
+		}
+	}
+}
+
+func TestOnlyRepliesFollowAClient(t *testing.T) {
+	const inbox = "_INBOX.shared."
+	stops, stays, _ := stoppingPair(t, "")
+	nc, heard := waysIn["direct"](t, "", stops, stays), make(chan *nats.Msg, 10)
+	for _, subject := range []string{inbox + "*", "app.events.*"} {
+		subscribe(t, nc, subject, "", func(*nats.Msg) {})
+	}
+	// The server that stays gets each message once from its publisher, so a second one is from the handover.
+	bystander, publisher := dial(t, stays), service(t, stops)
+	must.In(t).Get(bystander.ChanSubscribe("app.events.>", heard))
+	must.In(t).Get(bystander.ChanSubscribe(inbox+">", heard))
+	waittest.Until(t, "the bystander", func() bool { return stops.Interest(inbox + "a.b") })
+	stops.SendClientsAway()
+	must.OK(t, publisher.Publish("app.events.a", nil))
+	must.OK(t, publisher.PublishRequest(inbox+"request", "_INBOX.other", nil))
+	must.OK(t, publisher.Publish(inbox+"reply", nil))
+	must.OK(t, publisher.Flush())
+	stops.FinishHandover()
+	for _, want := range []string{"app.events.a", inbox + "request", inbox + "reply", inbox + "reply"} {
+		must.Equal(t, first(t, heard).Subject, want)
+	}
+}
+
+func TestAKeptReplyStaysInItsAccount(t *testing.T) {
+	stops, stays, puts := stoppingPair(t, "7")
+	nc, other := waysIn["direct"](t, "7", stops, stays), dial(t, stays, as("8"))
+	own, foreign := must.In(t).Get(nc.SubscribeSync("_INBOX.same.*")), must.In(t).Get(other.SubscribeSync("_INBOX.same.*"))
+	must.OK(t, other.Flush())
+	must.OK(t, nc.PublishRequest(api.SubjectPut+"a", "_INBOX.same.1", nil))
+	put := first(t, puts)
+	stops.SendClientsAway()
+	must.OK(t, put.Respond(nil))
+	must.In(t).Get(own.NextMsg(waittest.Timeout))
+	stops.FinishHandover()
+	must.OK(t, other.Flush())
+	if n, _, err := foreign.Pending(); n != 0 || err != nil {
+		t.Errorf("another user has got %d messages: %v", n, err)
+	}
+}
+
+func TestAClientWithoutAnInboxIsSentAwayLater(t *testing.T) {
+	stops, stays, puts := stoppingPair(t, "")
+	nc := waysIn["direct"](t, "", stops, stays)
+	stops.SendClientsAway()
+	inbox := must.In(t).Get(nc.SubscribeSync("_INBOX.late.*"))
+	must.OK(t, nc.PublishRequest(api.SubjectPut+"a", "_INBOX.late.1", nil))
+	put := first(t, puts)
+	stops.SendClientsAway()
+	waittest.Until(t, "the client to move", func() bool { return nc.ConnectedServerName() == "b" })
+	must.OK(t, put.Respond(nil))
+	must.In(t).Get(inbox.NextMsg(waittest.Timeout))
+	stops.FinishHandover()
+}
+
+func TestOurOwnClientsNeedNoHandover(t *testing.T) {
+	stops, _, _ := stoppingPair(t, "")
+	subscribe(t, dial(t, stops, nats.Name("app "+api.SelfFailover)), "_INBOX.a.*", "", func(*nats.Msg) {})
+	stops.SendClientsAway()
+	if stops.handover != nil {
+		t.Error("the server has begun a handover")
+	}
+}
