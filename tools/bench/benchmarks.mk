@@ -12,7 +12,7 @@ RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover degraded growth neighbours kubernetes clients quick
+.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover restart degraded growth neighbours kubernetes clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -117,6 +117,10 @@ zones: ## put to watcher at a distance of 30 ms, with and without a fan-out per 
 
 failover: SYSTEMS = stock,kvorum,etcd
 failover: ## what nats.go and the Go client see of a stopped, killed, hung or isolated leader, beside etcd, in 10 minutes
+	$(BENCH_SECTION) --keys 10000 $(FLAGS)
+
+restart: SYSTEMS = stock,js-always,etcd
+restart: ## what nats.go sees of a rolling restart, beside JetStream and etcd, in 5 minutes
 	$(BENCH_SECTION) --keys 10000 $(FLAGS)
 
 degraded: ## slow links, disks and processors beside etcd, in tools/bench/results/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')

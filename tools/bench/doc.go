@@ -37,7 +37,7 @@
 // # The summary
 //
 // docs/benchmarks/README.md has one generated section for each of the benchmarks connections, memory,
-// light, tail, zones and failover. --section NAME measures the rows of a section, and --summary PAGE
+// light, tail, zones, failover and restart. --section NAME measures the rows of a section, and --summary PAGE
 // then replaces its chart and table. To write a section again without measuring:
 //
 //	go run . --from ../../bin/bench/tail.json --section tail --summary ../../docs/benchmarks/README.md
@@ -170,6 +170,7 @@
 //     The writers that were connected to the leader are also counted apart from the others.
 //   - failover-isolate: the same when the relay drops all traffic between the leader
 //     and the other servers. The leader keeps running, and its clients still reach it.
+//   - failover-rolling: the same, without probes, while one server after the other is stopped and started again.
 //   - failover-replace: the same, without probes, for the time in which all three members are
 //     replaced while they run, one after the other, the leader first. A new one
 //     joins at a new address, copies the data and gets a vote; then an old one

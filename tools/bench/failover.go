@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"syscall"
@@ -65,6 +66,9 @@ func failoverRows() (rows []row) {
 			return b.failover(ctx, s, f.signal)
 		}})
 	}
+	rows = append(rows, row{name: "failover-rolling", needs: drivers.Outliving, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+		return b.restartAll(ctx, s)
+	}})
 	return append(rows, isolateRow(), row{name: "failover-replace", needs: drivers.Replacing, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 		return b.replaceAll(ctx, s.(drivers.Renewable))
 	}})
@@ -224,6 +228,28 @@ func (b *bench) failover(ctx context.Context, s drivers.System, signal syscall.S
 		return r, err
 	}
 	return r, restore(ctx, s, leader, signal)
+}
+
+// restartPause separates the restarts of a rolling restart. It lets clients return to a server that they have lost.
+const restartPause = 3 * time.Second
+
+// restartAll stops and starts one server after the other, under the load of the writers.
+func (b *bench) restartAll(ctx context.Context, s drivers.System) (r result, err error) {
+	w, err := b.startWriters(ctx, s, drivers.AroundLeader)
+	if err != nil {
+		return r, err
+	}
+	defer w.stop()
+	began := time.Now()
+	for i, p := range s.Servers().Procs[:failoverNodes] {
+		if i > 0 {
+			wait.Sleep(ctx, restartPause)
+		}
+		if err := errors.Join(p.Signal(syscall.SIGTERM), restore(ctx, s, p, syscall.SIGTERM)); err != nil {
+			return r, err
+		}
+	}
+	return w.since(ctx, began), nil
 }
 
 // restore has an ended leader run again, and waits for all.

@@ -21,6 +21,7 @@ var sections = []section{
 	{name: "tail", timed: true, build: tailSection, rows: []usualRows{{rows: "latency-*/2ms/all/300 latency-*/2ms/all/1000 latency-*/2ms/all/3000"}}},
 	{name: "zones", timed: true, build: zonesSection, rows: []usualRows{{rows: "latency-watch/30ms/*/300"}}},
 	{name: "failover", build: failoverSection, rows: []usualRows{{rows: "failover-graceful failover-kill failover-hang failover-isolate"}}},
+	{name: "restart", build: restartSection, rows: []usualRows{{rows: "failover-rolling"}}},
 }
 
 // shownSystem is a system with its name and colour in the summary.
@@ -126,6 +127,18 @@ func failoverSection(f *figures) (chart.Bars, [][]string) {
 		bars.Groups = append(bars.Groups, group)
 	}
 	return bars, grid
+}
+
+// restartSection shows what the writers see of a rolling restart.
+func restartSection(f *figures) (chart.Bars, [][]string) {
+	const row = "failover-rolling"
+	grid, group := [][]string{{"system", "longest wait of a client, ms", "failed calls"}}, chart.Group{Title: "rolling restart"}
+	for _, s := range []shownSystem{shownStock, {"js-always", "JetStream KV, nats.go", chart.Gray}, shownEtcd} {
+		longest, failed := f.of(row, s.system, clientGap), f.of(row, s.system, errorsOf)
+		group.Bars = append(group.Bars, s.bar(longest))
+		grid = append(grid, []string{s.name, withRange(longest), fmt.Sprintf("%.0f (%.0f–%.0f)", failed.Median, failed.Low, failed.High)})
+	}
+	return chart.Bars{Title: "Longest wait of a client in a rolling restart", Subtitle: "Milliseconds; lower is better", Groups: []chart.Group{group}}, grid
 }
 
 // count formats a round number of clients or requests.

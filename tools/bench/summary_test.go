@@ -38,12 +38,12 @@ func sectionReport(t *testing.T, name string) *report {
 	o, err := flags([]string{"--section", name})
 	must.OK(t, err)
 	r := &report{Machine: "2 x CPU", Versions: []string{"kvorum-node 1.2.3", "etcd Version: 3.7.3", "nats-server: v2.15.2", "baseline kvorum-node 1.0.0"}}
-	for system, n := range map[string]float64{"etcd": 1, "gateway-inside": 2, "stock": 3, "kvorum": 4, drivers.Zoned: 5, limitSystem: 6} {
+	for system, n := range map[string]float64{"etcd": 1, "gateway-inside": 2, "stock": 3, "kvorum": 4, drivers.Zoned: 5, limitSystem: 6, "js-always": 7} {
 		for _, row := range o.names() {
 			for _, tail := range []float64{10, 30, 20} {
 				if o.wanted(row, system, 0) {
 					res := result{Ops: int64(n * 80_010), Elapsed: 8 * time.Second, P50: n, P99: n * tail,
-						Failover: &failedOver{ProbeGap: 100 * n, OtherNodes: writerGroup{200 * n, 1}, FailedNode: writerGroup{1000 * n, 5}}}
+						Failover: &failedOver{ClientGap: 300 * n, ProbeGap: 100 * n, OtherNodes: writerGroup{200 * n, 1}, FailedNode: writerGroup{1000 * n, 5}}}
 					res.NodePeak, res.CPUSeconds = int64(n*50*mebi), n
 					res.parts = []part{{"put", res}, {"get", res}}
 					for _, l := range lightLoads {
@@ -64,6 +64,7 @@ func TestEachRunReplacesOnlyItsSection(t *testing.T) {
 		"light":       {"| 500 gets per second | 25.0 (2.00×) | 12.5 | 2.00 | 1.00 |"},
 		"tail":        {"| put to watcher | 3,000 | 5.00 | 1.00 | 100 (50.0–150) | 20.0 (10.0–30.0) |"},
 		"zones":       {"| clients in all zones | 5.00 | 4.00 | 1.00 |"},
+		"restart":     {"| JetStream KV, nats.go | 2,100 | 0 (0–0) |"},
 		"failover":    {"| isolated | Kvorum, nats.go | 300 | 600 | 1 | 3,000 | 5 |", "Machine: 2 x CPU. Versions: Kvorum 1.2.3, etcd 3.7.3, nats-server 2.15.2.\n"},
 	} {
 		path, old := copyOfSummary(t)
