@@ -11,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -60,26 +59,22 @@ func TestUpgradeOfAClusterWithUsersContinues(t *testing.T) {
 	c.AwaitPut("a write after the upgrade", root, "/a", nil)
 }
 
-// A founder that has not started keeps a new cluster below the newest cluster version, as any new cluster is for a moment.
+// A new cluster passes through the earlier cluster versions, and a node may restart meanwhile. Its data then differs from that of an
+// earlier release only by the marker.
 func TestNewNodeRestartsInProtectedMode(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{OwnUsers: true})
-	harness.KillAll(c.Nodes)
-	harness.Wipe(c.Nodes...)
+	c := harness.StartFrom(t, harness.OldRelease(t, 9), harness.Options{Nodes: 1})
 	node := c.Nodes[0]
 	node.With(onAllInterfaces(node))
-	harness.StartAll(c.Nodes[:2])
-	cl := c.ClientOf(0)
-	hasLeader := func(s *kvpb.StatusResponse) bool { return s.GetLeader() != "" }
-	must.Equal(t, c.AwaitStatus("a leader before the restart", cl, 0, hasLeader).ClusterVersion, 0)
+	marker := filepath.Join(node.Flag("--data-dir"), "PROTECTED_MODE")
+	must.WriteFile(t, marker, "")
+	harness.RestartFrom(harness.Bin(), node)
+	c.AwaitVersion(1, roster.Version)
 
-	node.Restart()
-	c.AwaitStatus("a leader after the restart", cl, 0, hasLeader)
-
-	node.Terminate()
-	must.OK(t, os.Remove(filepath.Join(node.Flag("--data-dir"), "PROTECTED_MODE")))
+	harness.Wipe(node)
 	node.Start()
-	wantExit(t, node, "allow-anonymous = true")
+	c.AwaitPut("a write to the new node", c.Client(), "/a", nil)
+	must.OK(t, must.Err(os.Stat(marker)))
 }
 
 func TestPublicSecretExcludesAuthentication(t *testing.T) {
