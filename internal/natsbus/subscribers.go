@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
@@ -25,6 +26,29 @@ func (b *ClientBus) SubscribedAt(serverName, subject string) bool {
 // HasSubscribers reports whether a client or leaf link of this server subscribes to the subjects of watches: events, tail
 // messages or progress messages. It may scan every subscription.
 func (b *ClientBus) HasSubscribers() bool { return b.interest.AnyLocal(accounts.GetsEvents) }
+
+// PlainSubscribers returns the ids of the clients of this server that subscribe to one of some subjects, or to any events if
+// subjects is nil. It leaves out leaf links, and Kvorum's own clients, which notice missing events themselves.
+func (b *ClientBus) PlainSubscribers(subjects map[string]bool) (ids []uint64) {
+	found := map[server.ClientAuthentication]bool{}
+	if subjects == nil {
+		for _, c := range b.logins.Connections.Subscribers() {
+			found[c] = true
+		}
+	}
+	for subject := range subjects {
+		b.interest.EachLocal(subject, func(c server.ClientAuthentication) { found[c] = true })
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	for _, c := range b.Connections() {
+		if client := b.server.NATS.GetClient(c.ID); client != nil && found[client] && !isOwnClient(c.Name) {
+			ids = append(ids, c.ID)
+		}
+	}
+	return ids
+}
 
 // OpenEventRoute opens a LocalRoute that delivers watch events to the subscribers of this server only. The function subscribed is
 // called soon after a subject of events, tail messages or progress messages gets its first subscriber, but not for wildcard

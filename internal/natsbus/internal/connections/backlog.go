@@ -112,7 +112,7 @@ type socket interface {
 
 func (t *Table) newBacklog() *backlog {
 	b := &backlog{warn: t.srv.Warnf}
-	for _, c := range t.subscribers() {
+	for _, c := range t.Subscribers() {
 		conn, open := natsx.Socket(c).(socket)
 		s := &subscriber{id: c.GetID(), socket: conn}
 		queued := natsx.Queued(c)

@@ -112,15 +112,15 @@ func (t *Table) Disconnect(id uint64) {
 // DisconnectSubscribers closes the connections that subscribe to the subjects of watches (accounts.Events), and returns their
 // number.
 func (t *Table) DisconnectSubscribers() (closed int) {
-	all := t.subscribers()
+	all := t.Subscribers()
 	for _, conn := range all {
 		t.Disconnect(conn.GetID())
 	}
 	return len(all)
 }
 
-// subscribers returns the clients and leaf nodes that subscribe to the subjects of watches (accounts.Events).
-func (t *Table) subscribers() (all []server.ClientAuthentication) {
+// Subscribers returns the clients and leaf nodes that subscribe to the subjects of watches (accounts.Events).
+func (t *Table) Subscribers() (all []server.ClientAuthentication) {
 	for _, c := range t.List() {
 		conn := cmp.Or(t.srv.GetClient(c.ID), t.srv.GetLeafNode(c.ID))
 		if conn == nil {

@@ -31,6 +31,7 @@ func (d *Delivery) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { d.keepRoute(ctx) })
 	wg.Go(func() { d.skipCatchUp(ctx) })
+	wg.Go(func() { d.closeStaleSubscribers(ctx) })
 	ticks := wait.NewSignal()
 	wg.Go(func() {
 		for range wait.Every(ctx, checkEvery) {
