@@ -2,9 +2,11 @@ package files
 
 import (
 	"context"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
@@ -116,7 +118,13 @@ func TestAuthEnableDryRunOpensOneConnection(t *testing.T) {
 	}
 	c.Until("a dry run that does not connect to the second node", func(context.Context) bool {
 		before := nextID()
-		harness.Run(t, "kvorum", "--server", c.URLs[0], "auth", "enable", "--dry-run")
+		cmd := harness.Command(t, "kvorum", "--server", c.URLs[0], "auth", "enable", "--dry-run", "--password-file", "/dev/stdin")
+		password := must.In(t).Get(cmd.StdinPipe())
+		time.AfterFunc(3*time.Second, func() { // a client begins to try other members up to two seconds after it has connected
+			_, _ = io.WriteString(password, "given\n") // if this fails, so does the command
+			_ = password.Close()
+		})
+		harness.Output(t, cmd)
 		return nextID() == before+1
 	})
 }
