@@ -96,7 +96,10 @@ func (v *View) open(ctx context.Context) (outage, err error) {
 	}
 	switch {
 	case err == nil:
-		return nil, v.cache.save(v.state())
+		if err := v.cache.save(v.state()); !cached {
+			return nil, err
+		}
+		return nil, nil // after a failure, keep tries again and reports it
 	case !cached || !api.KindOf(err).Retryable() || ctx.Err() != nil || v.c.conn.Over():
 		return nil, err
 	}

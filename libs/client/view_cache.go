@@ -29,8 +29,8 @@ const (
 // follows the store as soon as one does: see View.FromCache and AllowOffline. A refused login or permission is no outage, and
 // fails as it does without a file.
 //
-// Client.View fails with ErrBadRequest if the file is damaged, has the keys of another span, or cannot be written. A later
-// failure to write it does not stop the view: it is passed to report, which may be nil.
+// Client.View fails with ErrBadRequest if the file is damaged, has the keys of another span, or cannot be created. A failure
+// to replace it, as on a full disk, does not stop the view: it is passed to report, which may be nil.
 func CacheFile(path string, report func(error)) ViewOption {
 	return func(v *View) { v.cache = &viewCache{path: path, span: v.span, report: report, due: wait.NewSignal()} }
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -121,6 +122,7 @@ func refusedCacheFile(s *scene) error {
 			errs = append(errs, fmt.Errorf("the file %q was changed, or gives %s: %s", name, r.Error, r.Message))
 		}
 	}
+	errs = append(errs, s.openWithReadOnlyCache(d, file))
 
 	s.admin = s.cluster.EnableUsers(slices.Concat([]*client.AuthChange{client.AddRole("none")}, harness.User("app", "password", "none"))...)
 	wrong := command{Op: "connect", Servers: withLogin(p.urls[0], "app:wrong"), AllowOffline: true, Timeout: longTTL}
@@ -136,6 +138,19 @@ func refusedCacheFile(s *scene) error {
 	p.setCut(false)
 	s.awaitState(d, view, "the refused login to end the view", func(r reply) bool { return r.Error == "login_failed" })
 	return errors.Join(errs...)
+}
+
+// openWithReadOnlyCache checks that a view follows the store although it cannot replace its file, as on a full disk.
+func (s *scene) openWithReadOnlyCache(d *driver, file string) error {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
+	opened := must.In(s.t).Get(os.Open(file))
+	defer opened.Close()
+	path := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), opened.Fd()) // not even root can create a file in that directory
+	s.put(watched+"newer", "")
+	view, _ := s.open(d, command{Op: "view", Key: []byte(watched), Path: path})
+	return s.sameEntries("with a read-only file", s.ok(d.do(command{Op: "snapshot", Target: view.id})), watched)
 }
 
 // viewAge checks that a quiet view keeps being confirmed, and that a view which lacks a write is older than that write.

@@ -51,7 +51,12 @@ export class View extends Following {
     try {
       this.follower.signal.throwIfAborted();
       this.#stored = { updates: this.#updates, currentAt: this.#state.currentAt };
-      if (cache && !this.fromCache) await this.#save(cache);
+      if (cache && !this.fromCache) {
+        await this.#save(cache).catch((error: unknown) => {
+          if (!cached) throw error;
+          this.#stored.updates = -1; // #keep tries again, and warns.
+        });
+      }
       this.follower.signal.throwIfAborted();
     } catch (error) {
       this.follower.end(error);

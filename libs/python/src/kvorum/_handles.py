@@ -145,7 +145,7 @@ def open_view(runtime: Runtime, prefix: Data, cache_file: str | os.PathLike[str]
         follower = Follower(session, runtime.batcher, runtime.hints, span, relist=True, tracks_age=True)
         await follower.open(None, cached)
         replica = Replica(follower)
-        await replica.open(session, cache)
+        await replica.open(session, cache, cached is not None)
         return replica
 
     return work

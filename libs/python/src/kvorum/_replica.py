@@ -41,12 +41,17 @@ class Replica:
         self._mutex = threading.RLock()  # A signal handler may read the view while its thread does.
         self._applied = asyncio.Event()  # It is set and replaced after each fetch.
 
-    async def open(self, session: Session, cache: CacheFile | None) -> None:
+    async def open(self, session: Session, cache: CacheFile | None, cache_exists: bool) -> None:
         try:
             await self._apply()
             self._stored = self.updates, self.current_at
             if cache is not None and not self.from_cache:
-                await self._save(cache)
+                try:
+                    await self._save(cache)
+                except Error:
+                    if not cache_exists:
+                        raise
+                    self._stored = -1, 0.0  # `_keep` tries again, and warns.
         except BaseException:
             self.shut_down()
             raise
