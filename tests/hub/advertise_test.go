@@ -51,7 +51,7 @@ func TestOldestHub(t *testing.T) {
 	operator := c.Operator(0)
 	c.EnableUsers(client.AddUser(&client.Login{Name: "hub", Password: "secret"}), client.AddRole("app"),
 		client.GrantSpan("app", client.MayReadWrite, client.Prefix("/app/")), client.GrantRole("hub", "app"))
-	h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c, Login: "hub:secret"}}, Program: program, Config: steady})
+	h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c, Login: "hub:secret", Flags: []string{"--hub-version", "2.10"}}}, Program: program})
 	var clients []*client.Client
 	for i := range h.Servers {
 		clients = append(clients, appClient(t, h, i, ""))

@@ -35,7 +35,7 @@ func begin(t *testing.T) context.Context {
 }
 
 // steady keeps a loaded machine from closing connections, in tests that count messages or links.
-const steady = `ping_interval: "2m"`
+const steady = `leafnodes { ping_interval: "2m" }`
 
 // appClient connects to one server of the hub, in the importing account.
 func appClient(t *testing.T, h *hubtest.Hub, server int, prefix string, opts ...nats.Option) *client.Client {

@@ -23,8 +23,8 @@ import (
 // linkedServer runs a NATS server with the output of kvorum nats-config, whose clients are in the account APP.
 // own is added to the configuration, and leafnodes replaces the beginning of the list of remotes.
 func linkedServer(t *testing.T, c *harness.Cluster, name, linkAccount, own, leafnodes string) *server.Server {
-	text := strings.NewReplacer(`"APP": {`, `"APP": { users: [{ user: app, password: app }]`, "remotes: [", leafnodes, `"2s"`, `"2m"`).Replace(
-		harness.Run(t, "kvorum", "nats-config", "--account", "APP", "--link-account", linkAccount, c.Leafs[0]))
+	text := strings.NewReplacer(`"APP": {`, `"APP": { users: [{ user: app, password: app }]`, "remotes: [", leafnodes).Replace(
+		harness.Run(t, "kvorum", "nats-config", "--disable-jetstream", "--link-timeout", "0", "--account", "APP", "--link-account", linkAccount, c.Leafs[0]))
 	path := filepath.Join(t.TempDir(), "nats.conf")
 	must.WriteFile(t, path, fmt.Sprintf("server_name: %s\nno_auth_user: app\n%s\n%s", name, own, text))
 	return natstest.Start(t, must.In(t).Get(server.ProcessConfigFile(path)))

@@ -79,7 +79,7 @@ func TestBehindHub(t *testing.T) {
 	}
 }
 
-// The printed settings disable the hub's JetStream, which the store's buckets do not need.
+// The store's buckets do not need the hub's JetStream.
 func TestBehindHubWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true, NodeFlags: []string{"--nats-kv-domain", "store"}})

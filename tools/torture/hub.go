@@ -77,10 +77,14 @@ func (c *cluster) addHub() error {
 
 // hubConfig returns the output of kvorum nats-config, with a user in each account.
 func (c *cluster) hubConfig() (string, error) {
-	args := append([]string{"nats-config", "--keep-jetstream", "--link-account", linkAccount, "--account", appAccount, "--nats-kv-domain", keyValueDomain}, of(c.places, func(p *place) string { return p.leaf })...)
-	out, err := exec.Command(filepath.Join(c.bin, "kvorum"), args...).CombinedOutput()
+	args := append([]string{"nats-config", "--keep-jetstream", "--max-payload-bytes", "8MiB",
+		"--link-account", linkAccount, "--account", appAccount, "--nats-kv-domain", keyValueDomain}, of(c.places, func(p *place) string { return p.leaf })...)
+	var warnings strings.Builder
+	cmd := exec.Command(filepath.Join(c.bin, "kvorum"), args...)
+	cmd.Stderr = &warnings
+	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("kvorum nats-config: %w\n%s", err, out)
+		return "", fmt.Errorf("kvorum nats-config: %w\n%s", err, &warnings)
 	}
 	text := string(out)
 	for _, account := range []string{linkAccount, appAccount} {

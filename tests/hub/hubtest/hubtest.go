@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,7 +38,7 @@ type Store struct {
 	Cluster *harness.Cluster // started with Doors
 	Prefix  string           // of its subjects in App
 	Login   string           // USER:PASSWORD of the link; empty: that of Cluster.URLs
-	Flags   []string         // further flags of kvorum nats-config
+	Flags   []string         // further flags of kvorum nats-config; JetStream is disabled unless they keep it
 }
 
 // Options describe a hub.
@@ -121,7 +122,10 @@ func (h *Hub) sharedConfig(o Options, dir string) map[string]any {
 }
 
 func (h *Hub) natsConfig(i int, s Store) string {
-	args := []string{"nats-config", "--link-account", Link(i), "--account", App}
+	args := []string{"nats-config", "--link-account", Link(i), "--account", App, "--max-payload-bytes", "8MiB"}
+	if !slices.Contains(s.Flags, "--keep-jetstream") {
+		args = append(args, "--disable-jetstream")
+	}
 	if s.Prefix != "" {
 		args = append(args, "--subject-prefix", s.Prefix)
 	}

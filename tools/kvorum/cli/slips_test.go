@@ -72,7 +72,7 @@ var everyUse = []string{
 	"lock </l> -- <true>", "lock --limit 2 </l> -- true", "lock --no-wait </l> -- true", "lock --list </l>", "elect </l>", "elect </l> v",
 	"register </r> v -- <true>", "status", "top", "clients <list>", "clients close <node-1:1>", "du </a/>",
 	"member <list>", "member remove <none>", "member promote <none>", "member update --peer-address a:1 <none>",
-	"quota <set> --keys 9 </q/>", "quota remove </q/>", "move-leader <node-1>", "compact <1>", "defrag <node-1>", "nats-config <a:1>",
+	"quota <set> --keys 9 </q/>", "quota remove </q/>", "move-leader <node-1>", "compact <1>", "defrag <node-1>", "nats-config --keep-jetstream <a:1>",
 	"snapshot <save> <backup>", "snapshot save --follow <backups>", "snapshot status <backup>", "snapshot list <backup>", "snapshot verify <backup>",
 	"import <etcd> <none> <backup>", "import nats-kv <$URL> <b>", "export <etcd> <snapshot>",
 	"export nats-kv <$URL> <b>", "auth <status>", "auth apply <users.yaml>",

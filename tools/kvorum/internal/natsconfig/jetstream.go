@@ -1,8 +1,12 @@
 package natsconfig
 
-import "strings"
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
 
-// jetStreamRisk explains why the configuration disables JetStream: the messages that JetStream publishes for a client bypass that
+// jetStreamRisk explains why a user may want to disable JetStream: the messages that JetStream publishes for a client bypass that
 // client's permissions.
 const jetStreamRisk = "With JetStream, even a client that is denied the store's subjects can write keys and forge events."
 
@@ -15,29 +19,32 @@ func (c *Config) ownAccounts() []string {
 	return append([]string{c.LinkAccount}, c.Accounts...)
 }
 
-// Notice returns sentences which warn that the configuration disables JetStream, or nil with KeepJetStream.
-func (c *Config) Notice() []string {
-	if c.KeepJetStream {
-		return nil
-	}
+// jetStreamLoss says what disabling JetStream costs.
+func (c *Config) jetStreamLoss() string {
 	where := "the whole hub"
 	if accounts := c.ownAccounts(); accounts != nil {
 		where = strings.Join(accounts, " and ")
 	}
-	return []string{
-		"This disables JetStream in " + where + ": the streams, buckets and object stores there become unavailable.",
-		jetStreamRisk,
-		"If you trust every client there, keep it with --keep-jetstream.",
+	return "Without JetStream, the streams, buckets and object stores in " + where + " become unavailable."
+}
+
+// checkJetStream requires a choice, because either default would harm some hubs.
+func (c *Config) checkJetStream() error {
+	switch {
+	case c.KeepJetStream && c.DisableJetStream:
+		return errors.New("--keep-jetstream and --disable-jetstream exclude each other")
+	case !c.KeepJetStream && !c.DisableJetStream:
+		return fmt.Errorf("choose --keep-jetstream or --disable-jetstream. %s %s", jetStreamRisk, c.jetStreamLoss())
 	}
+	return nil
 }
 
 func (c *Config) explainJetStream(w *writer) {
 	w.line("")
 	if c.KeepJetStream {
 		w.line("# %s", jetStreamRisk)
-	}
-	for _, sentence := range c.Notice() {
-		w.line("# %s", sentence)
+	} else {
+		w.line("# %s", c.jetStreamLoss())
 	}
 }
 

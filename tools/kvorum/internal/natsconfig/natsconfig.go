@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/nats-io/nkeys"
@@ -29,9 +30,12 @@ type Config struct {
 	Accounts    []string // the accounts that import the store
 	Prefix      string   // the prefix of the imported subjects; empty for none
 	Domain      string   // the JetStream domain of the NATS KeyValue API, if the accounts import that API too
-	MaxPayload  uint64
-	// KeepJetStream leaves JetStream on for the clients that reach the store.
-	KeepJetStream bool
+	MaxPayload  uint64   // 0 keeps the hub's own limit
+	HubVersion  string   // the oldest version of nats-server in the hub; empty for the newest
+	// LinkTimeout is how long a leaf link may leave pings unanswered. 0 keeps the hub's own pings.
+	LinkTimeout time.Duration
+	// KeepJetStream leaves JetStream on for the clients that reach the store. Either it or DisableJetStream must be set.
+	KeepJetStream, DisableJetStream bool
 	// CA, Cert and Key are files on the hub's servers.
 	CA, Cert, Key string
 }
@@ -63,14 +67,23 @@ func (c *Config) check() error {
 		return fmt.Errorf("--nats-kv-domain %q: want the nodes' JetStream domain, such as kvorum", c.Domain)
 	case c.LinkKey != "" && !nkeys.IsValidAccountID(c.LinkKey):
 		return errors.New("--link-account-key: want the public key of an account, which starts with A, or the ID of a post-quantum key")
-	case c.MaxPayload < minPayloadBytes || c.MaxPayload > api.MaxPayloadBytes:
+	case c.MaxPayload != 0 && (c.MaxPayload < minPayloadBytes || c.MaxPayload > api.MaxPayloadBytes):
 		return fmt.Errorf("--max-payload-bytes %d: want 64KiB to 8MiB", c.MaxPayload)
 	case (c.Cert == "") != (c.Key == ""):
 		return errors.New("--link-cert-file and --link-key-file must be used together")
 	case strings.ContainsFunc(c.CA+c.Cert+c.Key, unicode.IsControl):
 		return errors.New("a file name contains a control character")
 	}
-	return nil
+	return c.checkPings()
+}
+
+// Notice returns a warning about the effects of the configuration on the rest of the hub.
+func (c *Config) Notice() string {
+	notice := c.pingNotice()
+	if c.DisableJetStream {
+		notice = append(notice, c.jetStreamLoss())
+	}
+	return strings.Join(notice, " ")
 }
 
 // leafURL returns the URL for the hub's leaf node connection to a node. The error does not repeat the address, which may have a
@@ -105,6 +118,9 @@ func (c *Config) Text() (string, error) {
 			return "", fmt.Errorf("address %d: %w", i+1, err)
 		}
 		urls = append(urls, u)
+	}
+	if err := c.checkJetStream(); err != nil {
+		return "", err
 	}
 	var w writer
 	c.server(&w, urls)

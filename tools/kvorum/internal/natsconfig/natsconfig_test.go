@@ -1,8 +1,11 @@
 package natsconfig
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/conf"
 	"github.com/nats-io/nkeys"
@@ -11,7 +14,7 @@ import (
 )
 
 func valid() Config {
-	return Config{Leafs: []string{"n1:7422"}, LinkAccount: "KVORUM", Accounts: []string{"APP"}, MaxPayload: 1 << 20}
+	return Config{Leafs: []string{"n1:7422"}, LinkAccount: "KVORUM", Accounts: []string{"APP"}, LinkTimeout: DefaultLinkTimeout, KeepJetStream: true}
 }
 
 // A hub refuses to start with the whole key.
@@ -33,6 +36,11 @@ func TestInvalidConfig(t *testing.T) {
 		"applies to imports":  func(c *Config) { c.Prefix, c.Accounts = "a", nil },
 		"--link-account-key":  func(c *Config) { c.LinkKey = "KVORUM" },
 		"--max-payload-bytes": func(c *Config) { c.MaxPayload = 1000 },
+		"choose --keep":       func(c *Config) { c.KeepJetStream = false },
+		"exclude each other":  func(c *Config) { c.DisableJetStream = true },
+		"such as 2.12.1":      func(c *Config) { c.HubVersion = "2" },
+		"2.10 or newer":       func(c *Config) { c.HubVersion = "2.9.25" },
+		"--link-timeout":      func(c *Config) { c.LinkTimeout = time.Millisecond },
 		"used together":       func(c *Config) { c.Cert = "a.crt" },
 		"control character":   func(c *Config) { c.CA = "a\nb" },
 		"address 2: want the": func(c *Config) { c.Leafs = []string{"n1:7422", "nats://u:hunter2@n2"} },
@@ -55,6 +63,44 @@ func TestHubWithoutAccounts(t *testing.T) {
 	}
 }
 
+// Every other setting at the top level would apply to all clients of the hub.
+func TestNoServerWideSettingByDefault(t *testing.T) {
+	key := must.In(t).Get(must.In(t).Get(nkeys.CreateAccount()).PublicKey())
+	for name, change := range map[string]func(*Config){
+		"accounts":    func(*Config) {},
+		"no accounts": func(c *Config) { c.LinkAccount, c.Accounts = "", nil },
+		"operator":    func(c *Config) { c.LinkKey = key },
+		"old hub":     func(c *Config) { c.HubVersion = "2.10" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := valid()
+			change(&c)
+			parsed := must.In(t).Get(conf.Parse(must.In(t).Get(c.Text())))
+			delete(parsed, "accounts")
+			must.DeepEqual(t, slices.Collect(maps.Keys(parsed)), []string{"leafnodes"})
+		})
+	}
+}
+
+func TestPingsOfLeafLinks(t *testing.T) {
+	for _, c := range []struct {
+		version  string
+		timeout  time.Duration
+		interval any
+	}{
+		{"", DefaultLinkTimeout, "500ms"}, {"v2.15.3", time.Minute, "10000ms"}, {"3.0", DefaultLinkTimeout, "500ms"},
+		{"", 0, nil}, {"2.15.2", DefaultLinkTimeout, nil}, {"2.15", DefaultLinkTimeout, nil},
+	} {
+		config := valid()
+		config.HubVersion, config.LinkTimeout = c.version, c.timeout
+		parsed := must.In(t).Get(conf.Parse(must.In(t).Get(config.Text())))
+		if got := parsed["leafnodes"].(map[string]any)["ping_interval"]; got != c.interval {
+			t.Errorf("%+v: ping_interval is %v", c, got)
+		}
+		must.Equal(t, strings.Contains(config.Notice(), "6 minutes"), c.interval == nil)
+	}
+}
+
 func TestJetStreamIsDisabledUnlessKept(t *testing.T) {
 	key := must.In(t).Get(must.In(t).Get(nkeys.CreateAccount()).PublicKey())
 	for _, c := range []struct {
@@ -71,11 +117,12 @@ func TestJetStreamIsDisabledUnlessKept(t *testing.T) {
 	} {
 		config := valid()
 		config.LinkAccount, config.LinkKey, config.Accounts = c.link, c.key, c.accounts
-		if text := must.In(t).Get(config.Text()); strings.Count(text, c.setting) != c.times || !strings.Contains(text, "--keep-jetstream") {
-			t.Errorf("want %q %d times, and the flag, in\n%s", c.setting, c.times, text)
+		config.KeepJetStream, config.DisableJetStream = false, true
+		if text := must.In(t).Get(config.Text()); strings.Count(text, c.setting) != c.times {
+			t.Errorf("want %q %d times in\n%s", c.setting, c.times, text)
 		}
-		config.KeepJetStream = true
-		if text := must.In(t).Get(config.Text()); strings.Contains(text, "disable") || config.Notice() != nil {
+		config.KeepJetStream, config.DisableJetStream = true, false
+		if text := must.In(t).Get(config.Text()); strings.Contains(text, "disable") || strings.Contains(config.Notice(), "JetStream") {
 			t.Errorf("JetStream is not kept in\n%s", text)
 		}
 	}

@@ -88,23 +88,26 @@ func size(n uint64) (hub, node string) {
 }
 
 func (c *Config) server(w *writer, urls []string) {
-	hub, node := size(c.MaxPayload)
 	w.line("# Merge this into the configuration of every server of the hub. Do not append it:")
 	w.line("# a second block with the same name replaces the first.")
 	w.line("")
-	w.line("# Once all servers have this limit, start the nodes with --leaf-max-payload-bytes %s.", node)
-	w.line("max_payload: %s", hub)
-	w.line("")
-	w.line("# Leave a hung node within 6 s. Clients, too, are disconnected if they answer no ping for 4 s.")
-	w.line(`ping_interval: "2s"`)
-	w.line("ping_max: 2")
+	if c.MaxPayload == 0 {
+		w.line("# If the hub's max_payload is not 1MB, start the nodes with that size as --leaf-max-payload-bytes.")
+	} else {
+		hub, node := size(c.MaxPayload)
+		w.line("# This limit applies to all clients. Once all servers have it, start the nodes with --leaf-max-payload-bytes %s.", node)
+		w.line("max_payload: %s", hub)
+	}
 	w.line("")
 	if c.LinkKey == "" && len(c.Accounts) > 0 {
 		w.line("# In a supercluster, print these settings for each cluster with another --link-account.")
 		w.line("# Otherwise subscribers get each event several times.")
 	}
-	w.line("# If these servers are older than 2.15, start the nodes with --leaf-old-servers.")
+	if c.hubBefore(noAddressSince) {
+		w.line("# Start the nodes with --leaf-old-servers.")
+	}
 	w.line("leafnodes {")
+	c.pings(w)
 	w.line("  remotes: [{")
 	w.line("    urls: %s", list(urls))
 	if account := cmp.Or(c.LinkKey, c.LinkAccount); account != "" {
@@ -124,6 +127,7 @@ func (c *Config) server(w *writer, urls []string) {
 }
 
 func (c *Config) accounts(w *writer) {
+	w.line("# If the hub has no accounts yet, pass --link-account '' instead: this block would turn its JetStream off.")
 	w.line("accounts {")
 	c.beginAccount(w, c.LinkAccount)
 	if len(c.Accounts) == 0 {
@@ -143,6 +147,7 @@ func (c *Config) accounts(w *writer) {
 	for _, account := range c.Accounts {
 		c.beginAccount(w, account)
 		w.line("    # The users of this account reach the store.")
+		w.line("    # If they already use one of these subjects for something else, pass --subject-prefix.")
 		w.line("    imports: [")
 		for _, e := range c.exports() {
 			to := ""

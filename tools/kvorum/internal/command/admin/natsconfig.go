@@ -3,11 +3,9 @@ package admin
 import (
 	"context"
 	"io"
-	"strings"
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/natsconfig"
 )
@@ -22,18 +20,21 @@ func NATSConfigCommand() *command.Command {
 	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
 	fs.StringVar(&c.Domain, "nats-kv-domain", "", "those accounts also import the NATS KeyValue API, under this JetStream `domain` of the nodes")
 	fs.BoolVar(&c.KeepJetStream, "keep-jetstream", false, "leave JetStream on in those accounts and the link's; its clients can then write keys and forge events")
-	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", api.MaxPayloadBytes, "the hub's max_payload")
+	fs.BoolVar(&c.DisableJetStream, "disable-jetstream", false, "turn JetStream off in those accounts and the link's; their streams and buckets become unavailable")
+	fs.StringVar(&c.HubVersion, "hub-version", "", "the oldest `version` of nats-server in the hub; needed if it is older than 2.15.3")
+	fs.DurationVar(&c.LinkTimeout, "link-timeout", natsconfig.DefaultLinkTimeout, "the hub closes any leaf link that answers no ping for this long; 0 keeps its own pings")
+	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", 0, "set the hub's max_payload, for all its clients; by default it stays as it is")
 	fs.StringVar(&c.CA, "link-ca-file", "", "`path` on the hub's servers of the CA that signed the nodes' certificates")
 	fs.StringVar(&c.Cert, "link-cert-file", "", "`path` on the hub's servers of the link's client certificate")
 	fs.StringVar(&c.Key, "link-key-file", "", "`path` on the hub's servers of that certificate's key")
 	return &command.Command{
 		Name: "nats-config", Args: "ADDRESS...", Summary: "print the configuration for your NATS cluster", Least: 1, Most: 100, Flags: fs,
-		Example: "kvorum nats-config --account APP n1:7422 n2:7422 n3:7422\n" +
-			"kvorum nats-config --account APP --subject-prefix eu \\\n  --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
+		Example: "kvorum nats-config --account APP --keep-jetstream n1:7422 n2:7422 n3:7422\n" +
+			"kvorum nats-config --account APP --disable-jetstream --subject-prefix eu \\\n  --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
 		Details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
 			"the --leaf-listen of a node, with the link's credentials if authentication is enabled. All clients of the hub\n" +
 			"share that user's permissions: the hub's own permissions can separate stores, but not keys. This command\n" +
-			"works offline.",
+			"works offline. It requires either --keep-jetstream or --disable-jetstream.",
 		Run: func(_ context.Context, s *command.Session, addresses []string) error {
 			if s.Output != "" {
 				return command.Usagef("nats-config prints NATS's own format: remove --output")
@@ -43,7 +44,7 @@ func NATSConfigCommand() *command.Command {
 			if err != nil {
 				return command.Usagef("%v", err)
 			}
-			s.Warn(strings.Join(c.Notice(), " "))
+			s.Warn(c.Notice())
 			_, err = io.WriteString(s.Out, text)
 			return err
 		},
