@@ -83,7 +83,7 @@ func TestBehindHub(t *testing.T) {
 func TestBehindHubWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true, NodeFlags: []string{"--nats-kv-domain", "store"}})
-	hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Flags: []string{"--nats-kv-domain", "store"}}}})
+	hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Flags: []string{"--nats-kv-domain", "store", "--inbox-prefixes", "re.app"}}}})
 	for _, account := range []string{hubtest.Link(0), hubtest.App} {
 		js := must.In(t).Get(jetstream.NewWithDomain(hub.Conn(account, 0), "store"))
 		kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) {
@@ -94,4 +94,21 @@ func TestBehindHubWithoutJetStream(t *testing.T) {
 		put(t, kv, "a", "1")
 		expect(t, w, "a=1")
 	}
+
+	// A client with its own inbox prefix lists the keys if the hub imports that prefix, and otherwise gets an error.
+	keys := func(prefix string) ([]string, error) {
+		ctx := waittest.Context(t)
+		js := must.In(t).Get(jetstream.NewWithDomain(hub.Conn(hubtest.App, 0, nats.CustomInboxPrefix(prefix)), "store"))
+		return must.In(t).Get(js.KeyValue(ctx, hubtest.App)).Keys(ctx)
+	}
+	must.DeepEqual(t, must.In(t).Get(keys("re.app")), []string{"a"})
+	if _, err := keys("re.other"); err == nil || !strings.Contains(err.Error(), "--inbox-prefixes") {
+		t.Errorf("with a prefix that is not imported: %v", err)
+	}
+
+	// Some clients subscribe only after they have created the consumer.
+	nc := hub.Conn(hubtest.App, 0, nats.CustomInboxPrefix("re.app"))
+	create := `{"stream_name":"KV_APP","config":{"deliver_subject":"re.app.late","flow_control":true,"idle_heartbeat":5000000000,"max_deliver":1,"ack_policy":"none"}}`
+	_, failure := ask(t, nc, &nats.Msg{Subject: "$JS.store.API.CONSUMER.CREATE.KV_APP", Data: []byte(create)})
+	must.Equal(t, failure, "")
 }

@@ -60,7 +60,7 @@ func (m *Msg) IsReply() bool {
 type Handler interface {
 	Message(*Msg)
 	// Interest reports that a subject got its first subscriber on this server, or lost its last.
-	// Wildcards and queue subscriptions are not reported.
+	// Queue subscriptions are not reported, nor are wildcards, except for a final ".*", which the reply inboxes of clients have.
 	Interest(account, subject string, present bool)
 }
 

@@ -43,7 +43,7 @@ func (p *parser) next() (verb string, err error) {
 	case "HMSG":
 		err = p.message(f[1:], 2)
 	case "RS+", "RS-":
-		if len(f) == 3 && string(f[1]) != p.cfg.PrivateAccount && !bytes.ContainsAny(f[2], "*>") {
+		if len(f) == 3 && string(f[1]) != p.cfg.PrivateAccount && !bytes.ContainsAny(bytes.TrimSuffix(f[2], []byte(".*")), "*>") {
 			p.handler.Interest(p.accountName(f[1]), string(f[2]), f[0][2] == '+')
 		}
 	case "PING":

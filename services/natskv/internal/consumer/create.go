@@ -22,6 +22,8 @@ import (
 // importedReply is the prefix of the reply subject of a request that has passed through a service import between NATS accounts.
 const importedReply = "_R_."
 
+var errTooManyRequests = jsapi.Unavailable.Errorf("this client has too many consumer requests in progress on this node: try again later")
+
 // connectionOf identifies a consumer's connection by the prefix of its inboxes, because a route does not
 // say which connection a message came from. It returns "" if the connection is unknown.
 //
@@ -70,12 +72,20 @@ func (s *Set) Create(id ID, sender fair.Sender, reply string, body []byte, creat
 	}
 	c.unacked = unacked{config: &c.config, sender: sender, nodeBytes: s.unackedBytes}
 	c.principal, _ = natsbus.AccountPrincipal(id.Account)
+	if !s.reachable(c) {
+		return s.addIfReachable(c, created)
+	}
+	return s.addIfPermitted(c, created)
+}
+
+// addIfPermitted adds a consumer whose user may read its keys. It reports errors as Create does.
+func (s *Set) addIfPermitted(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 	if c.permitted() == nil {
 		return s.add(c, created)
 	}
 	// This node may not have applied a recent grant yet, so a linearizable read decides. The consumer
 	// counts against no limit until that read has succeeded.
-	ask := &kvpb.BucketEntriesRequest{Bucket: id.Bucket, Filters: c.patterns(), Limit: 1, KeysOnly: true}
+	ask := &kvpb.BucketEntriesRequest{Bucket: c.id.Bucket, Filters: c.patterns(), Limit: 1, KeysOnly: true}
 	s.Store.Go(c.entriesRequest(), ask, func(_ *nats.Msg, err error) {
 		if err == nil {
 			err = s.add(c, created)
@@ -144,7 +154,7 @@ func (c *consumer) createAgain(config *jsapi.ConsumerConfig, sender fair.Sender,
 		})
 	})
 	if !accepted {
-		return jsapi.Unavailable.Errorf("this client has too many consumer requests in progress on this node: try again later")
+		return errTooManyRequests
 	}
 	return nil
 }

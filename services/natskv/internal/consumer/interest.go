@@ -1,6 +1,8 @@
 package consumer
 
 import (
+	"strings"
+
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
@@ -11,6 +13,10 @@ import (
 // kind behind a watch) ends when its inbox loses its subscriber. Any other push consumer pauses until its inbox has a subscriber
 // again.
 func (s *Set) Interest(account, subject string, present bool) {
+	if inbox, wildcard := strings.CutSuffix(subject, ".*"); wildcard {
+		s.replyInboxes.change(account, inbox, present)
+		return
+	}
 	if !natsbus.ValidInbox(account, subject) {
 		return
 	}

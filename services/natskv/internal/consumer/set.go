@@ -106,7 +106,8 @@ type Set struct {
 	waiting      *fair.Pool
 	// interest has a key for each failover.Inbox with a subscription on this server. It is changed only under mu, but consumers
 	// read it without holding mu.
-	interest sync.Map
+	interest     sync.Map
+	replyInboxes replyInboxes
 
 	// mu guards the remaining fields. It is locked before the mutex of a consumer.
 	mu sync.Mutex
@@ -129,6 +130,7 @@ func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
 		Options:      o,
 		ctx:          ctx,
+		replyInboxes: replyInboxes{ids: map[failover.Inbox]map[string]bool{}},
 		cursors:      cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
 		pages:        fair.NewSemaphore(pagesMax),
 		unackedBytes: fair.NewPool(unackedBytesPerNode),

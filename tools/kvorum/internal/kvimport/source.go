@@ -25,7 +25,7 @@ const (
 	consumerIdle = 30 * time.Second
 )
 
-var errNoJetStream = errors.New("JetStream does not respond at the source: check the account and the domain")
+var errNoJetStream = errors.New("JetStream does not respond at the source: check the domain, and that JetStream is enabled for the account")
 
 // Source is a bucket in JetStream. It is only read.
 type Source struct {
@@ -80,6 +80,9 @@ func (s *Source) describe(ctx context.Context) (*jetstream.StreamInfo, error) {
 func (s *Source) failure(err error) error {
 	if last := s.js.Conn().LastError(); errors.Is(last, nats.ErrPermissionViolation) {
 		err = last
+	} else if s.info == nil && errors.Is(err, context.DeadlineExceeded) {
+		// In a cluster, the first request of an account without JetStream gets no answer.
+		return fmt.Errorf("%w (%w)", errNoJetStream, err)
 	}
 	return fmt.Errorf("reading the source: %w", err)
 }

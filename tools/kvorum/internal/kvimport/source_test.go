@@ -1,6 +1,7 @@
 package kvimport
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -74,6 +75,16 @@ func TestScanFailsWithoutSource(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "reading the source") {
 		t.Errorf("the scan ended with %v", err)
 	}
+}
+
+func TestSilentSourceNamesTheLikelyCause(t *testing.T) {
+	_, src, _ := filledSource(t)
+	nc := src.js.Conn()
+	must.In(t).Get(nc.SubscribeSync("$JS.silent.API.>"))
+	_, err := Open(t.Context(), nc, "silent", "b", time.Millisecond)
+	must.Equal(t, errors.Is(err, errNoJetStream), true)
+	_, _, err = Account{Conn: nc, Domain: "silent", Timeout: time.Millisecond}.list(t.Context())
+	must.Equal(t, errors.Is(err, errNoJetStream), true)
 }
 
 func TestRemainingTTL(t *testing.T) {

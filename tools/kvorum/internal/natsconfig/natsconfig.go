@@ -2,6 +2,7 @@
 package natsconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -30,6 +31,7 @@ type Config struct {
 	Accounts    []string // the accounts that import the store
 	Prefix      string   // the prefix of the imported subjects; empty for none
 	Domain      string   // the JetStream domain of the NATS KeyValue API, if the accounts import that API too
+	Inboxes     []string // the inbox prefixes of that API's clients, besides _INBOX
 	MaxPayload  uint64   // 0 keeps the hub's own limit
 	HubVersion  string   // the oldest version of nats-server in the hub; empty for the newest
 	// LinkTimeout is how long a leaf link may leave pings unanswered. 0 keeps the hub's own pings.
@@ -74,7 +76,7 @@ func (c *Config) check() error {
 	case strings.ContainsFunc(c.CA+c.Cert+c.Key, unicode.IsControl):
 		return errors.New("a file name contains a control character")
 	}
-	return c.checkPings()
+	return cmp.Or(c.checkInboxes(), c.checkPings())
 }
 
 // Notice returns a warning about the effects of the configuration on the rest of the hub.

@@ -41,6 +41,9 @@ func TestInvalidConfig(t *testing.T) {
 		"such as 2.12.1":      func(c *Config) { c.HubVersion = "2" },
 		"2.10 or newer":       func(c *Config) { c.HubVersion = "2.9.25" },
 		"--link-timeout":      func(c *Config) { c.LinkTimeout = time.Millisecond },
+		"applies only to":     func(c *Config) { c.Inboxes = []string{"a"} },
+		"separating dots":     func(c *Config) { c.Domain, c.Inboxes = "d", []string{"a.>"} },
+		"are reserved":        func(c *Config) { c.Domain, c.Inboxes = "d", []string{"kvwatch.a"} },
 		"used together":       func(c *Config) { c.Cert = "a.crt" },
 		"control character":   func(c *Config) { c.CA = "a\nb" },
 		"address 2: want the": func(c *Config) { c.Leafs = []string{"n1:7422", "nats://u:hunter2@n2"} },
@@ -80,6 +83,15 @@ func TestNoServerWideSettingByDefault(t *testing.T) {
 			must.DeepEqual(t, slices.Collect(maps.Keys(parsed)), []string{"leafnodes"})
 		})
 	}
+}
+
+func TestInboxesAreExportedOnce(t *testing.T) {
+	c := Config{Inboxes: []string{"a.b", "_INBOX.c", "a", "ab", "a", "_INBOX"}}
+	var subjects []string
+	for _, e := range c.inboxExports() {
+		subjects = append(subjects, e.subject)
+	}
+	must.DeepEqual(t, subjects, []string{"_INBOX.>", "a.>", "ab.>"})
 }
 
 func TestPingsOfLeafLinks(t *testing.T) {

@@ -29,8 +29,8 @@ func (c *Config) exports() []export {
 	}
 	if c.Domain != "" {
 		all = append(all, export{"service", keyValueAPI, "$JS." + c.Domain + ".API.>"},
-			export{"service", "keyvalue-flow", "$JS.FC." + c.Domain + ".>"}, export{"service", "keyvalue-acks", "$JS.ACK." + c.Domain + ".>"},
-			export{"stream", "keyvalue-watches", "_INBOX.>"})
+			export{"service", "keyvalue-flow", "$JS.FC." + c.Domain + ".>"}, export{"service", "keyvalue-acks", "$JS.ACK." + c.Domain + ".>"})
+		all = append(all, c.inboxExports()...)
 	}
 	return all
 }

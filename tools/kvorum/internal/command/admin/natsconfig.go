@@ -19,6 +19,7 @@ func NATSConfigCommand() *command.Command {
 	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own. Empty: the hub has no accounts")
 	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
 	fs.StringVar(&c.Domain, "nats-kv-domain", "", "those accounts also import the NATS KeyValue API, under this JetStream `domain` of the nodes")
+	fs.StringSliceVar(&c.Inboxes, "inbox-prefixes", nil, "inbox `prefixes` of the clients that watch or list buckets through that API, besides _INBOX")
 	fs.BoolVar(&c.KeepJetStream, "keep-jetstream", false, "leave JetStream on in those accounts and the link's; its clients can then write keys and forge events")
 	fs.BoolVar(&c.DisableJetStream, "disable-jetstream", false, "turn JetStream off in those accounts and the link's; their streams and buckets become unavailable")
 	fs.StringVar(&c.HubVersion, "hub-version", "", "the oldest `version` of nats-server in the hub; needed if it is older than 2.15.3")

@@ -10,6 +10,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/svc/policy"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/kvimport"
 )
@@ -72,6 +76,7 @@ func importBuckets(ctx context.Context, s *command.Session, b *bucketImport, l e
 	if err != nil {
 		return err
 	}
+	warnWithoutKeyValueAPI(ctx, s, c)
 	r, err := kvimport.Run(ctx, source, c, b.options(s, l.idle, ""))
 	b.ephemeral.Skipped = int(r.Skipped)
 	b.ephemeral.Report(s)
@@ -85,6 +90,30 @@ func importBuckets(ctx context.Context, s *command.Session, b *bucketImport, l e
 	return command.ErrNo
 }
 
+// warnWithoutKeyValueAPI names the flag that a node lacks to serve the imported buckets to NATS clients. It is silent if the node
+// does not report its settings, because the import itself does not need the flag.
+func warnWithoutKeyValueAPI(ctx context.Context, s *command.Session, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, command.SilentAfter)
+	defer cancel()
+	var status kvpb.StatusResponse
+	if c.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{Diagnostics: true}, &status) != nil {
+		return
+	}
+	for _, p := range status.GetDiagnostics().GetPolicies() {
+		has := func(name string) bool {
+			return slices.ContainsFunc(p.GetSettings(), func(set *kvpb.PolicySetting) bool { return set.GetName() == name && set.GetValue() != "" })
+		}
+		switch {
+		case p.GetKind() != policy.Node:
+		case !has(policy.NatsKV):
+			s.Warn(`NATS clients will get "no responders" for these buckets: start all nodes with --nats-kv. ` +
+				"Behind a hub, also give kvorum nats-config --nats-kv-domain")
+		case has(policy.LeafListen) && !has(policy.NatsKVDomain):
+			s.Warn("clients behind a hub cannot reach these buckets: start all nodes with --nats-kv-domain kvorum")
+		}
+	}
+}
+
 const sourceChanged = "the source was written to during the import: stop its writers, and run the command again"
 
 func importAll(ctx context.Context, s *command.Session, b *bucketImport, source kvimport.Account, idle time.Duration) error {
@@ -92,6 +121,7 @@ func importAll(ctx context.Context, s *command.Session, b *bucketImport, source 
 	if err != nil {
 		return err
 	}
+	warnWithoutKeyValueAPI(ctx, s, c)
 	all, err := source.RunAll(ctx, c, func(bucket string) kvimport.Options {
 		if bucket == "" {
 			return b.options(s, idle, "")
