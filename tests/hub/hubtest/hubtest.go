@@ -79,18 +79,33 @@ func Start(t testing.TB, o Options) *Hub {
 			config["cluster"] = map[string]any{"name": "hub", "listen": ports[n+i], "routes": routes}
 		}
 		merge(config, shared)
-		var text bytes.Buffer
-		enc := json.NewEncoder(&text) // JSON is a configuration too
-		enc.SetEscapeHTML(false)
-		enc.SetIndent("", " ")
-		must.OK(t, enc.Encode(config))
 		path := filepath.Join(dir, name+".conf")
-		must.OK(t, os.WriteFile(path, text.Bytes(), 0o600))
+		h.write(path, config)
 		h.Servers = append(h.Servers, harness.NewProcess(t, name, program, "-c", path))
 		h.Servers[i].Start()
 	}
 	h.Await()
 	return h
+}
+
+func (h *Hub) write(path string, config map[string]any) {
+	var text bytes.Buffer
+	enc := json.NewEncoder(&text) // JSON is a configuration too
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", " ")
+	must.OK(h.t, enc.Encode(config))
+	must.OK(h.t, os.WriteFile(path, text.Bytes(), 0o600))
+}
+
+// Restart merges settings into the configuration of one server, and restarts it.
+func (h *Hub) Restart(server int, settings string) {
+	p := h.Servers[server]
+	path := p.Flag("-c")
+	config := h.parse(string(must.ReadFile(h.t, path)))
+	merge(config, h.parse(settings))
+	h.write(path, config)
+	p.Stop(os.Interrupt)
+	p.Start()
 }
 
 // sharedConfig returns the hub's own accounts, merged with what kvorum nats-config prints.
