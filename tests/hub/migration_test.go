@@ -133,12 +133,13 @@ func keepWriting(ctx context.Context, t *testing.T, write func(ctx context.Conte
 	return stop
 }
 
-// awaitRestarted waits until a server reaches Kvorum, and all replicas of the hub's streams have caught up.
+// awaitRestarted waits until a server reaches Kvorum, JetStream has a leader, and all replicas of its streams have caught up.
 func awaitRestarted(t *testing.T, h *hubtest.Hub, server int) {
 	t.Helper()
 	nc := h.Conn(hubtest.App, server, nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))
 	js := must.In(t).Get(jetstream.New(nc))
 	persist(t, "the link", func(ctx context.Context) error { return must.Err(nc.RequestWithContext(ctx, "kv.status", nil)) })
+	persist(t, "JetStream's leader", func(ctx context.Context) error { return must.Err(js.CreateConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{})) })
 	for _, name := range []string{"ORDERS", "KV_config", "KV_sessions"} {
 		persist(t, "the replicas of "+name, func(ctx context.Context) error {
 			s, err := js.Stream(ctx, name)

@@ -78,11 +78,14 @@ func (s *Source) describe(ctx context.Context) (*jetstream.StreamInfo, error) {
 // failure wraps an error of the source. It prefers a permission violation, which NATS reports asynchronously while the request
 // itself times out.
 func (s *Source) failure(err error) error {
-	if last := s.js.Conn().LastError(); errors.Is(last, nats.ErrPermissionViolation) {
+	switch last := s.js.Conn().LastError(); {
+	case errors.Is(last, nats.ErrPermissionViolation):
 		err = last
-	} else if s.info == nil && errors.Is(err, context.DeadlineExceeded) {
-		// In a cluster, the first request of an account without JetStream gets no answer.
+	case !errors.Is(err, context.DeadlineExceeded):
+	case s.info == nil: // in a cluster, an account without JetStream may get no answer at all
 		return fmt.Errorf("%w (%w)", errNoJetStream, err)
+	default:
+		err = fmt.Errorf("%w: JetStream may be electing a leader, so try again or raise --timeout", err)
 	}
 	return fmt.Errorf("reading the source: %w", err)
 }
