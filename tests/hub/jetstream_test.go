@@ -3,6 +3,7 @@ package hub
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,17 @@ func TestOnlyOtherAccountsHaveJetStream(t *testing.T) {
 				t.Errorf("%s, operator mode %t: %v, want %v", account, operator, err, want)
 			}
 		}
+	}
+}
+
+func TestImportNamesTheMissingFlag(t *testing.T) {
+	ctx := begin(t)
+	c := harness.Start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true})
+	h := hubtest.Start(t, hubtest.Options{Stores: []hubtest.Store{{Cluster: c, Flags: keepJetStream}}, Servers: 1, Config: steady})
+	must.In(t).Get(must.In(t).Get(jetstream.New(h.Conn(hubtest.App, 0))).CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"}))
+	out, err := harness.Command(t, "kvorum", "--server", c.URLs[0], "--timeout", "1m", "import", "nats-kv", h.URL(hubtest.App)).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "start all nodes with --nats-kv") {
+		t.Errorf("%v: %s", err, out)
 	}
 }
 
