@@ -91,8 +91,7 @@ func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.A
 	return &pb.AuthEnableResponse{Header: h}, err
 }
 
-// AuthDisable disables authentication. It sends no change if users and roles have never been changed, because the nodes may run a
-// release without users, or may not have raised the cluster version yet.
+// AuthDisable disables authentication. If users and roles have never been changed, there is nothing to do.
 func (s *Server) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
 	if now, err := s.AuthStatus(ctx, nil); err == nil && now.AuthRevision <= 1 {
 		return &pb.AuthDisableResponse{Header: now.Header}, nil
