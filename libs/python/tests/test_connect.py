@@ -159,6 +159,28 @@ def test_every_address_of_a_name_is_tried(kvorum_url: str, monkeypatch: pytest.M
         assert kv.get("/k") is None
 
 
+@pytest.mark.parametrize("one_name", [False, True])
+def test_silent_addresses_do_not_hold_up_the_first_connection(
+    kvorum_url: str, monkeypatch: pytest.MonkeyPatch, one_name: bool
+) -> None:
+    async def resolve(host: str, port: int) -> list[_connection.Address]:
+        endpoints = [silent.getsockname()] if not looked_up else []
+        if looked_up or one_name:
+            endpoints.append((host, port))
+        looked_up.append(host)
+        return [_connection.Address(socket.AF_INET, endpoint) for endpoint in endpoints]
+
+    looked_up: list[str] = []
+    monkeypatch.setattr(_link, "resolve", resolve)
+    monkeypatch.setattr(_link, "CONNECT_TIMEOUT", 10 * PATIENCE)
+    urls = [kvorum_url] if one_name else [kvorum_url, kvorum_url]
+    with socket.create_server(("127.0.0.1", 0)) as silent, kvorum.connect(urls, timeout=PATIENCE) as kv:
+        assert kv.get("/k") is None
+        with silent.accept()[0] as abandoned:
+            abandoned.settimeout(PATIENCE)
+            assert abandoned.recv(1) == b""
+
+
 def test_an_asynchronous_password_runs_on_the_loop_of_the_application(secure: Secure) -> None:
     loops = []
 

@@ -9,6 +9,7 @@ import { Connection, type Dial, LOGIN_FACTOR, NEVER, type Nats } from "./connect
 import { KvorumError, hasKind, isTemporary, isTlsFailure, messageOf } from "./errors.js";
 import { Monitor } from "./monitor.js";
 import type { Server, Settings } from "./options.js";
+import { race } from "./race.js";
 
 // A server must greet within this time. It doubles after each round with a timeout: the network may just be slow.
 const CONNECT_TIMEOUT = 2000;
@@ -116,24 +117,38 @@ export class Link {
   /** Tries each server once. The one that was used last comes last. */
   async #tryServers(timeout: number, signal: AbortSignal): Promise<[Server, Connection] | undefined> {
     const { servers } = this.settings;
-    let login: ConnectionOptions | undefined;
-    for (let left = servers.length; left > 0; left--) {
+    let login: Promise<ConnectionOptions> | undefined;
+    const attempt = async (signal: AbortSignal, turn?: () => Promise<void>): Promise<[Server, Connection] | undefined> => {
       signal.throwIfAborted();
       const server = servers[this.#turn++ % servers.length] as Server;
+      let options: ConnectionOptions | undefined;
       try {
-        login ??= await within(this.settings.login(), LOGIN_FACTOR * timeout, signal);
-        const options = { ...server.nats, ...login, reconnect: false, ignoreClusterUpdates: true, pingInterval: NEVER };
+        const credentials = await (login ??= within(this.settings.login(), LOGIN_FACTOR * timeout, signal));
+        options = { ...server.nats, ...credentials, reconnect: false, ignoreClusterUpdates: true, pingInterval: NEVER };
+        // nats.js calls the authenticators after the greeting, and awaits them before it logs in.
+        if (turn) options.authenticator = [options.authenticator ?? [], () => turn().then(() => undefined)].flat();
         const began = now();
         const transport = await this.dial(options, timeout, signal);
         return [server, new Connection(transport, (now() - began) / 2)]; // A handshake takes at least two round trips.
       } catch (cause) {
         signal.throwIfAborted();
-        const error = login ? explain(server, cause, this.inbox !== "") : new KvorumError("unavailable", `getting the credentials failed: ${messageOf(cause)}`, { cause });
+        if (!options) login = undefined;
+        const error = options ? explain(server, cause, this.inbox !== "") : new KvorumError("unavailable", `getting the credentials failed: ${messageOf(cause)}`, { cause });
         if (hasKind(error, "login_failed")) this.#refusedSince = Math.min(this.#refusedSince, now());
         // That one server refuses the client says more than that others are down.
         const all = [...this.#failures.set(server.url, error).values()];
         this.error = all.find((each) => !isTemporary(each)) ?? new KvorumError("unavailable", [...new Set(all.map(messageOf))].join("; "));
+        return undefined;
       }
+    };
+    if (this.inbox === "" && servers.length > 1) {
+      const found = await race(servers.map(() => attempt), ([, late]) => void late.nats.close(), signal);
+      if (found) this.#turn = servers.indexOf(found[0]) + 1;
+      return found;
+    }
+    for (let left = servers.length; left > 0; left--) {
+      const found = await attempt(signal);
+      if (found) return found;
     }
     return undefined;
   }

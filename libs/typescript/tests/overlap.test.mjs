@@ -64,6 +64,31 @@ test("a late pong overtakes the next login", { timeout: PATIENCE }, async (t) =>
   assert.equal(link.connection.nats, first);
 });
 
+test("the first connection passes over a silent server, and logs in at one server at a time", { timeout: PATIENCE }, async (t) => {
+  const nats = { isClosed: () => false, closed: () => new Promise(() => undefined), close: () => undefined, status: () => [], flush: () => Promise.resolve(), subscribe: () => undefined };
+  const third = Promise.withResolvers();
+  const signals = [];
+  const logins = [];
+  async function dial({ authenticator }, _, signal) {
+    const number = signals.push(signal);
+    if (number === 1) await new Promise(() => undefined);
+    if (number === 2) await third.promise;
+    else third.resolve();
+    await authenticator.at(-1)();
+    logins.push(`${number} begins`);
+    await setImmediate();
+    logins.push(`${number} ends`);
+    if (number === 3) throw new Error("authorization violation");
+    return { nats, received: () => 0 };
+  }
+  const link = new Link({ servers: [{}, {}, {}], login: () => Promise.resolve({}) }, dial, () => undefined);
+  t.after(() => link.close());
+  await link.settled.wait(Infinity);
+  assert.equal(link.connection.nats, nats);
+  assert.deepEqual(logins, ["3 begins", "3 ends", "2 begins", "2 ends"]);
+  assert.ok(signals[0].aborted);
+});
+
 test("a renewal overtakes unanswered ones", { timeout: PATIENCE }, async (t) => {
   const ttl = 3_600_000;
   const { now } = Date;

@@ -90,9 +90,7 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if errors.Is(err, nats.ErrNoServers) { // how nats.go reports refused connections
 			err = errRefused
 		}
-		// nats.go returns only the error of the last server that it has tried. So if there are several servers, and a node has
-		// explained earlier why it cannot check logins now, keep that explanation as the cause.
-		if err != errSilent && (deferredLogin(cause) == "" || !strings.Contains(at.urls, ",")) {
+		if err != errSilent {
 			cause = err
 		}
 		refused := untrusted(err) || lacksCertificate(err)
@@ -113,15 +111,15 @@ var (
 	errNotClientPort = errors.New("that is a port for connections between servers: use the address in the node's --listen, whose default port is 4222")
 )
 
-// connectNATS is like nats.Connect, but returns when ctx ends. nats.Connect alone blocks for seconds on each server that hangs.
-func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Conn, error) {
+// connectNATS is like o.Connect, but returns when ctx ends. o.Connect alone blocks for seconds on a server that hangs.
+func connectNATS(ctx context.Context, o nats.Options) (*nats.Conn, error) {
 	type result struct {
 		nc  *nats.Conn
 		err error
 	}
 	results := make(chan result)
 	go func() {
-		nc, err := nats.Connect(urls, opts...)
+		nc, err := o.Connect()
 		select {
 		case results <- result{nc, err}:
 		case <-ctx.Done():
@@ -156,10 +154,15 @@ func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Du
 			options = append(options, monitor.Option)
 		}
 	}
-	nc, err := connectNATS(ctx, urls, options)
-	if s := d.current(); refusesLogin(err) && s != nil && s.routePort.Load() {
-		return nil, errNotClientPort
+	o, err := applyOptions(urls, options)
+	if err != nil {
+		return nil, err
 	}
+	connect := connectNATS
+	if d != nil && len(o.Servers) > 0 && o.Url == "" && o.InProcessServer == nil && !o.RetryOnFailedConnect {
+		connect = d.connect
+	}
+	nc, err := connect(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +179,25 @@ func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Du
 		go c.follow()
 	}
 	return c, nil
+}
+
+// applyOptions returns the options with which nats.Connect would connect.
+func applyOptions(urls string, options []nats.Option) (nats.Options, error) {
+	o := nats.GetDefaultOptions()
+	for server := range strings.SplitSeq(urls, ",") {
+		if server = strings.TrimSpace(server); server != "" {
+			o.Servers = append(o.Servers, server)
+		}
+	}
+	for _, set := range options {
+		if set == nil {
+			continue
+		}
+		if err := set(&o); err != nil {
+			return o, err
+		}
+	}
+	return o, nil
 }
 
 // Jittered returns a random duration from d/2 to d, so that clients that failed together do not return together.

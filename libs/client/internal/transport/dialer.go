@@ -43,6 +43,11 @@ type dialer struct {
 	refused atomic.Bool
 	// suspended makes Dial fail at once, so that nats.Connect does not wait again for servers that have just failed.
 	suspended atomic.Bool
+	// For the first connection, Dial fails for the next skipped servers, and then returns the chosen connection: see logIn.
+	skipped atomic.Int64
+	chosen  atomic.Pointer[dialed]
+
+	skipLookup, ordered bool // the caller's nats.SkipHostLookup and nats.DontRandomize
 }
 
 func newDialer(roundTrip time.Duration, cluster string) *dialer {
@@ -58,6 +63,8 @@ func (d *dialer) install(o *nats.Options) error {
 		d.custom = o.Dialer
 	}
 	o.CustomDialer = d
+	// The dialer looks up host names itself. nats.go would also wait for the names of servers that Dial skips.
+	d.skipLookup, d.ordered, o.SkipHostLookup = o.SkipHostLookup, o.NoRandomize, true
 	failed, reconnected := o.ReconnectErrCB, o.ReconnectedCB
 	o.ReconnectErrCB = func(nc *nats.Conn, err error) {
 		if refusesLogin(err) {
@@ -104,21 +111,56 @@ func (d *dialer) dial(address string, timeout time.Duration) (net.Conn, error) {
 	return net.DialTimeout("tcp", address, timeout)
 }
 
+// resolve returns the addresses of a host. If the lookup fails, it returns the name, which a custom dialer may know.
+func (d *dialer) resolve(address string) []string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || d.skipLookup {
+		return []string{address}
+	}
+	found, err := net.LookupHost(host)
+	if err != nil || len(found) == 0 {
+		return []string{address}
+	}
+	addresses := make([]string, len(found))
+	for i, ip := range found {
+		addresses[i] = net.JoinHostPort(ip, port)
+	}
+	if !d.ordered {
+		shuffle(addresses)
+	}
+	return addresses
+}
+
 // Dial implements nats.CustomDialer.
-func (d *dialer) Dial(_, address string) (net.Conn, error) {
+func (d *dialer) Dial(_, address string) (conn net.Conn, err error) {
 	d.connected.Store(false)
-	if d.suspended.Load() {
+	if d.suspended.Load() || d.skipped.Add(-1) >= 0 {
 		return nil, errSilent
 	}
-	began, timeout := time.Now(), d.allow(d.timeout)
-	conn, err := d.dial(address, timeout)
-	if err != nil {
-		return nil, err
+	if r := d.chosen.Swap(nil); r != nil {
+		return d.wrap(r.conn, r.address, r.greeting, time.Now().Add(-r.took))
 	}
+	for _, at := range d.resolve(address) {
+		began := time.Now()
+		if conn, err = d.dial(at, d.allow(d.timeout)); err != nil {
+			continue
+		}
+		if conn, err = d.wrap(conn, at, nil, began); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
+}
+
+// wrap makes a connection the newest socket. greeting is what has already been read from it.
+func (d *dialer) wrap(conn net.Conn, address string, greeting []byte, began time.Time) (net.Conn, error) {
 	s := &socket{Conn: conn, in: conn, dialer: d, address: address, asked: began}
+	if len(greeting) > 0 {
+		s.in = io.MultiReader(bytes.NewReader(greeting), conn)
+	}
 	if d.cluster != "" {
 		var read bytes.Buffer
-		if info, err := readInfo(conn, &read, timeout); err != nil || info.Cluster != d.cluster {
+		if info, err := readInfo(conn, &read, d.allow(d.timeout)); err != nil || info.Cluster != d.cluster {
 			return nil, errors.Join(errOtherCluster, err, conn.Close())
 		}
 		s.in = io.MultiReader(&read, conn)

@@ -119,10 +119,24 @@ class Connection(Channel):
         self.transport: asyncio.Transport | None = None
         self._address = address
 
-    async def open(self, url: str, options: dict[str, Any], silence: float) -> None:
-        """Logs in. Raises TimeoutError if the server is silent, but not if it is only slow."""
+    async def open(
+        self,
+        url: str,
+        options: dict[str, Any],
+        silence: float,
+        await_turn: Callable[[Connection], Awaitable[None]] | None = None,
+    ) -> None:
+        """Logs in. Raises TimeoutError if the server is silent, but not if it is only slow.
+
+        `await_turn` is called between the server's greeting and the login.
+        """
         began = now()
         await self._run_step(asyncio.get_running_loop().sock_connect(self.socket, self._address.endpoint), silence)
+        if await_turn is not None:
+            await self._run_step(self._await_greeting(), silence)
+            greeted = now()
+            await await_turn(self)
+            began += now() - greeted
         await self._run_step(self._log_in(url, options), silence)
         if not self.nats.is_connected:
             raise ConnectionError("the server closed the connection during the login")
@@ -137,6 +151,15 @@ class Connection(Channel):
             step.result()
         finally:
             await cancel(step)
+
+    async def _await_greeting(self) -> None:
+        """Leaves the greeting in the socket, for nats-py."""
+        loop, readable, descriptor = asyncio.get_running_loop(), asyncio.Event(), self.socket.fileno()
+        loop.add_reader(descriptor, readable.set)
+        try:
+            await readable.wait()
+        finally:
+            loop.remove_reader(descriptor)
 
     async def _log_in(self, url: str, options: dict[str, Any]) -> None:
         _opening.set(self)

@@ -15,6 +15,7 @@ import secrets
 import ssl
 from collections import deque
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 import nats.errors
@@ -25,6 +26,7 @@ from ._connection import LOGIN_FACTOR, Address, Channel, Connection, cancel, res
 from ._errors import TEMPORARY, Error, LoginFailed, PermissionDenied, TLSError, Unavailable
 from ._monitor import Monitor
 from ._options import Server, Settings
+from ._race import Race
 
 log = logging.getLogger("kvorum")
 
@@ -124,43 +126,68 @@ class Link:
 
     async def _try_servers(self, timeout: float) -> tuple[Server, Connection] | None:
         """Tries each server once. The one that was used last comes last."""
-        options = None
-        for _ in range(len(self._servers)):
-            self._servers.rotate()
-            server = self._servers[0]
+        try:
+            async with asyncio.timeout(LOGIN_FACTOR * timeout):
+                options = await self._settings.nats_options()
+        except Exception as cause:
+            for server in self._servers:
+                error = _explain(server, cause)
+                error.args = (f"getting the credentials failed: {cause!r}",)
+                self._record(server, error)
+            return None
+        race = Race(overlap=not self.inbox)
+
+        async def try_server(server: Server) -> None:
             try:
-                async with asyncio.timeout(LOGIN_FACTOR * timeout):
-                    options = options or await self._settings.nats_options()
                 async with asyncio.timeout(timeout):
                     addresses = await resolve(server.host, server.port)
-                return server, await self._try_addresses(server, addresses, server.login | options, timeout)
+                await self._try_addresses(race, server, addresses, server.login | options, timeout)
             except Exception as cause:
-                error = self._failures[server.url] = _explain(server, cause)
-                if options is None:
-                    error.args = (f"getting the credentials failed: {cause!r}",)
-                if isinstance(error, PermissionDenied) and self.inbox:  # Watches outlast protected mode.
-                    error = self._failures[server.url] = Unavailable(str(error))
-                if isinstance(error, LoginFailed):
-                    self._refused_since = min(self._refused_since, now())
-                self.error = _summarize(list(self._failures.values()))
-        return None
+                self._record(server, _explain(server, cause))
+
+        self._servers.rotate(-1)
+        try:
+            await race.run([partial(try_server, server) for server in self._servers])
+        except BaseException:
+            if race.winner is not None:
+                await race.winner[1].close()
+            raise
+        if race.winner is not None:
+            self._servers.rotate(-self._servers.index(race.winner[0]))
+        return race.winner
+
+    def _record(self, server: Server, error: Error) -> None:
+        if isinstance(error, PermissionDenied) and self.inbox:  # Watches outlast protected mode.
+            error = Unavailable(str(error))
+        if isinstance(error, LoginFailed):
+            self._refused_since = min(self._refused_since, now())
+        self._failures[server.url] = error
+        self.error = _summarize(list(self._failures.values()))
 
     async def _try_addresses(
-        self, server: Server, addresses: list[Address], options: dict[str, Any], timeout: float
-    ) -> Connection:
+        self, race: Race, server: Server, addresses: list[Address], options: dict[str, Any], timeout: float
+    ) -> None:
         before = self._tried.get(server.url, {})
         tried = self._tried[server.url] = {address: before.get(address, 0) for address in addresses}
         causes: list[Exception] = []
-        for address in sorted(tried, key=tried.__getitem__):
+
+        async def try_address(address: Address) -> None:
             tried[address] = now()
             try:
-                return await self._open(server, address, options, timeout)
+                race.winner = server, await self._open(race, server, address, options, timeout)
             except Exception as cause:
                 causes.append(cause)
-        # A refusal says most, and a timeout makes the next round wait longer.
-        raise min(causes, key=lambda c: (isinstance(_explain(server, c), TEMPORARY), not isinstance(c, TimeoutError)))
 
-    async def _open(self, server: Server, address: Address, options: dict[str, Any], timeout: float) -> Connection:
+        await race.run([partial(try_address, address) for address in sorted(tried, key=tried.__getitem__)])
+        if race.winner is None:
+            # A refusal says most, and a timeout makes the next round wait longer.
+            raise min(
+                causes, key=lambda c: (isinstance(_explain(server, c), TEMPORARY), not isinstance(c, TimeoutError))
+            )
+
+    async def _open(
+        self, race: Race, server: Server, address: Address, options: dict[str, Any], timeout: float
+    ) -> Connection:
         async def on_error(error: Exception) -> None:
             if "permissions violation" in str(error):
                 self.refusal = str(error)
@@ -172,10 +199,11 @@ class Link:
         connection = Connection(address)
         try:
             own = {"name": self._name, "error_cb": on_error, "closed_cb": on_closed}
-            await connection.open(server.url, options | own, timeout)
+            await connection.open(server.url, options | own, timeout, race.await_turn)
             connection.inbox = connection.nats.new_inbox() + "."
             await connection.nats.subscribe(connection.inbox + "*", cb=self._on_reply)
         except BaseException:
+            race.withdraw(connection)
             await connection.close()
             raise
         return connection
