@@ -125,7 +125,7 @@ func TestRunWhileLeaderEnds(t *testing.T) {
 	if err := c.RunWhileLeader(ctx, name, nil, never); !errors.Is(err, context.Canceled) {
 		t.Fatalf("%v", err)
 	}
-	if err := c.RunWhileLeader(deadline(t), name, nil, never, client.SessionTTL(time.Nanosecond)); api.KindOf(err) != api.KindBadRequest {
+	if err := c.RunWhileLeader(deadline(t), name, nil, never, client.SessionTTL(-time.Second)); api.KindOf(err) != api.KindBadRequest {
 		t.Fatalf("%v", err)
 	}
 	c.Close()
