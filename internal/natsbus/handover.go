@@ -37,6 +37,14 @@ func isOwnClient(name string) bool {
 	return strings.HasSuffix(name, api.SelfFailover) || strings.HasPrefix(name, "kvorum-python-") || strings.HasPrefix(name, "kvorum-js-")
 }
 
+// AwaitHandover waits until the clients of SendClientsAway have the replies that were sent so far, for up to 4 s from its first
+// call. It is for a server that is about to lose its routes.
+func (b *ClientBus) AwaitHandover() {
+	if b.handover != nil {
+		b.handover.Await(func() bool { return b.Routes() > 0 })
+	}
+}
+
 // FinishHandover closes all connections but the routes, and waits until the clients of SendClientsAway have their replies, for up
 // to 4 s from its first call. Only Close may follow.
 func (b *ClientBus) FinishHandover() {

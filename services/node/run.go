@@ -216,14 +216,14 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	}
 	gateway.end()
 	if cfg.LeaveOnStop {
-		n.sendClientsAway()
+		n.prepareToLeave()
 		leaving, cancel := context.WithTimeout(work, cfg.timing().Stop())
 		n.members.Leave(leaving)
 		cancel()
 	}
 	n.members.DelayShutdown(work)
 	n.sendClientsAway()
-	n.members.LeaveIfScaledDown(work)
+	n.members.LeaveIfScaledDown(work, n.prepareToLeave)
 	withdraw()
 	n.finishPlainWrites()
 	n.handOver(gateway)
@@ -245,8 +245,16 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 // sendClientsAway moves stock NATS clients to other nodes. It must be called while the node is a member and relays writes.
 func (n *Node) sendClientsAway() {
 	if !n.data.Alone() {
+		n.server.EndRelayedWaits(n.ctx) // first, because a waiter may know no other node
 		n.clients.SendClientsAway()
 	}
+}
+
+// prepareToLeave gets the last replies to the node's clients. Once it has left the cluster, the other nodes close their routes to it.
+func (n *Node) prepareToLeave() {
+	n.sendClientsAway()
+	n.server.EndRelayedWaits(n.ctx) // those of waiters that have asked again
+	n.clients.AwaitHandover()
 }
 
 // handOver makes another node the leader, answers what still comes from those who
@@ -260,6 +268,8 @@ func (n *Node) handOver(gateway *gateway) {
 	}
 	n.server.EndWaits(ctx)
 	gateway.wait(ctx)
-	n.sendClientsAway()
+	if !n.data.Alone() {
+		n.clients.SendClientsAway()
+	}
 	n.server.Drain(ctx)
 }

@@ -176,8 +176,7 @@ func (h *Handover) awaitEach(clients []*client, done func(*client) bool) []*clie
 	return rest
 }
 
-// Finish must be called when this process sends no more replies. It returns when all kept replies are published, when
-// worthWaiting returns false, or when the time is over. It returns the number of inboxes whose replies are left.
+// Finish is the last Await, and must be called when this process sends no more replies.
 func (h *Handover) Finish(worthWaiting func() bool) (left int) {
 	defer h.cancel()
 	for _, c := range h.clients {
@@ -185,6 +184,15 @@ func (h *Handover) Finish(worthWaiting func() bool) (left int) {
 	}
 	for _, t := range h.taps {
 		t.unsubscribe()
+	}
+	return h.Await(worthWaiting)
+}
+
+// Await returns when all replies that were kept so far are published, when worthWaiting returns false, or when the time is over.
+// It returns the number of inboxes whose replies are left.
+func (h *Handover) Await(worthWaiting func() bool) (left int) {
+	for _, t := range h.taps {
+		t.flush()
 	}
 	wait.Poll(h.ctx, pollEvery, func() bool {
 		left = 0

@@ -95,8 +95,9 @@ func (t *tap) release() (left int) {
 func (t *tap) awaitDelivery() {
 	t.flush()
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	time.Sleep(time.Until(t.released.Add(deliveredAfter)))
+	delivered := t.released.Add(deliveredAfter)
+	t.mu.Unlock()
+	time.Sleep(time.Until(delivered))
 }
 
 // flush returns when the server has processed all that was written, and what it had queued for the tap has been read.

@@ -28,12 +28,14 @@ const (
 )
 
 // LeaveIfScaledDown is called when the node is told to stop, and removes it from the cluster if the StatefulSet was scaled down.
-// The node keeps serving until it has left: while other members are down, the cluster may need its data and its vote.
-func (j *Manager) LeaveIfScaledDown(ctx context.Context) {
+// The node keeps serving until it has left: while other members are down, the cluster may need its data and its vote. prepare is
+// called before the first attempt to leave.
+func (j *Manager) LeaveIfScaledDown(ctx context.Context, prepare func()) {
 	if j.Set == nil || !j.scaledDown(ctx) {
 		return
 	}
 	j.Log.Info("the StatefulSet was scaled down: this node is leaving the cluster")
+	prepare()
 	ctx, cancel := context.WithTimeout(ctx, departMax)
 	defer cancel()
 	logged := time.Now()
