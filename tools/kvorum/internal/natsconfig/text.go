@@ -127,7 +127,8 @@ func (c *Config) server(w *writer, urls []string) {
 }
 
 func (c *Config) accounts(w *writer) {
-	w.line("# If the hub has no accounts yet, pass --link-account '' instead: this block would turn its JetStream off.")
+	w.line("# If the hub has no accounts besides the system account, pass --link-account '' and no --account instead.")
+	w.line("# This block would turn off its JetStream, and could lock out its clients.")
 	w.line("accounts {")
 	c.beginAccount(w, c.LinkAccount)
 	if len(c.Accounts) == 0 {

@@ -35,10 +35,15 @@ func NATSConfigCommand() *command.Command {
 		Details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
 			"the --leaf-listen of a node, with the link's credentials if authentication is enabled. All clients of the hub\n" +
 			"share that user's permissions: the hub's own permissions can separate stores, but not keys. This command\n" +
-			"works offline. It requires either --keep-jetstream or --disable-jetstream.",
+			"works offline. It requires either --keep-jetstream or --disable-jetstream, and --account or --link-account.",
 		Run: func(_ context.Context, s *command.Session, addresses []string) error {
 			if s.Output != "" {
 				return command.Usagef("nats-config prints NATS's own format: remove --output")
+			}
+			// The default link account is safe only where another flag shows that the hub already has accounts.
+			if len(c.Accounts) == 0 && c.LinkKey == "" && !fs.Changed("link-account") {
+				return command.Usagef("name your programs' account with --account, or pass --link-account '' if the hub has no accounts " +
+					"besides the system account. A first account would turn off its JetStream, and could lock out its clients")
 			}
 			c.Leafs, c.Prefix = addresses, s.Login.Hub.SubjectPrefix
 			text, err := c.Text()

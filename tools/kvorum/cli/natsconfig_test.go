@@ -1,0 +1,23 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/tools/kvorum/cli"
+)
+
+// A hub's first account turns off JetStream for its clients, in spite of --keep-jetstream. If the hub has a system account, it also
+// locks out the clients that have no login.
+func TestNATSConfigAddsNoAccountUnasked(t *testing.T) {
+	code, stdout, stderr := run(t, "", "nats-config", "--keep-jetstream", "n1:7422")
+	if code != cli.ExitUsage || stdout != "" || !strings.Contains(stderr, "--link-account ''") {
+		t.Errorf("exit code %d, want a refusal that names --link-account:\n%s%s", code, stdout, stderr)
+	}
+	for flag, accounts := range map[string]bool{"--link-account=": false, "--link-account=KVORUM": true, "--account=APP": true} {
+		code, stdout, _ := run(t, "", "nats-config", "--keep-jetstream", flag, "n1:7422")
+		must.Equal(t, code, cli.ExitOK)
+		must.Equal(t, strings.Contains(stdout, "accounts {"), accounts)
+	}
+}
