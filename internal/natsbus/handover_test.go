@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"net/url"
+	"slices"
 	"testing"
 	"time"
 
@@ -83,6 +84,25 @@ func TestAReplyFollowsItsClient(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A node that leaves the cluster loses its routes before FinishHandover.
+func TestAwaitHandoverWaitsForASlowClient(t *testing.T) {
+	stops, stays, puts := stoppingPair(t, "")
+	nc := connect.NATS(t, stops.URL()+","+stays.URL(), nats.DontRandomize(),
+		nats.ReconnectToServer(func(pool []nats.Server, _ nats.ServerInfo) (*nats.Server, time.Duration) {
+			return &pool[slices.IndexFunc(pool, func(s nats.Server) bool { return s.URL.String() == stays.URL() })], time.Second
+		}))
+	inbox := must.In(t).Get(nc.SubscribeSync("_INBOX.slow.*"))
+	must.OK(t, nc.PublishRequest(api.SubjectPut+"a", "_INBOX.slow.1", nil))
+	put := first(t, puts)
+	stops.SendClientsAway()
+	must.OK(t, put.Respond(nil))
+	must.OK(t, put.Sub.Drain())
+	waittest.Until(t, "the reply to be sent", func() bool { return !put.Sub.IsValid() })
+	stops.AwaitHandover()
+	stops.Close()
+	must.In(t).Get(inbox.NextMsg(waittest.Timeout))
 }
 
 func TestOnlyRepliesFollowAClient(t *testing.T) {
