@@ -36,7 +36,8 @@ func (n scriptedNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 }
 
 func TestRefusalsOfBucketRequests(t *testing.T) {
-	node := scriptedNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}, make(chan *api.Error, 2)}
+	node := scriptedNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}, make(chan *api.Error, 3)}
+	full := api.Errorf(api.KindNoSpace, "the disk is full") // first for a bulk step, then for a small one
 	nc, throttled := serveNode(t, node, NewMetrics()), &api.Error{Kind: api.KindOverloaded, RetryAfter: time.Millisecond}
 	for _, c := range []struct {
 		operation, body string
@@ -45,9 +46,9 @@ func TestRefusalsOfBucketRequests(t *testing.T) {
 	}{
 		{"PURGE", "", []*api.Error{throttled}, `"code":429`},
 		{"PURGE", "", []*api.Error{nil, throttled}, `"success":true`},
-		{"PURGE", "", []*api.Error{nil, api.Errorf(api.KindNoSpace, "the disk is full")}, "not all entries are removed yet: the disk is full"},
+		{"PURGE", "", []*api.Error{nil, full, full}, "not all entries are removed yet: the disk is full"},
 		{"DELETE", "", []*api.Error{nil, throttled}, `"success":true`},
-		{"DELETE", "", []*api.Error{nil, api.Errorf(api.KindNoSpace, "the disk is full")}, "not all keys are removed yet: "},
+		{"DELETE", "", []*api.Error{nil, full, full}, "not all keys are removed yet: "},
 	} {
 		for _, e := range c.script {
 			node.script <- e

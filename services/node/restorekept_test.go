@@ -19,7 +19,7 @@ func TestRestoreKeptBackup(t *testing.T) {
 revision 12: a=changed 2/10/2 lease 2, b=two 3/9/4 lease 1, e=new 10/10/1
 leases 1: 5000 ms, 2: 7000 ms
 users root [root] hash, alice [reader]`,
-		"2026-01-01T00:00:11Z": `
+		"2026-01-01T00:00:11.0Z": `
 revision 11: a=changed 2/10/2 lease 2, b=two 3/9/4 lease 1, d= 6/6/1 lease 1, e=new 10/10/1
 leases 1: 5000 ms, 2: 7000 ms
 users root [root] hash, alice [reader]`,

@@ -182,18 +182,19 @@ func TestLockSurvivesLeaders(t *testing.T) {
 }
 
 // Who waits at a leader that stops in order, or that finds out that it leads no
-// longer, is told at once to ask again, and then waits on in the same place.
-func TestWaitersAreToldToAskAgain(t *testing.T) {
+// longer, waits on in the same place.
+func TestWaitersKeepWaitingAtTheNextLeader(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	for _, fault := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGTERM} {
 		leader := c.Leader()
 		others := shellOf(t, c.ClientOf((leader+1)%3))
 		// A stopped node's own clients stay connected, others may lose it.
-		own := connect.NATS(t, c.URLs[leader], nats.PingInterval(time.Minute))
+		own := connect.NATS(t, c.URLs[leader]+","+c.URLs[(leader+1)%3], nats.DontRandomize(), nats.PingInterval(time.Minute))
 		waiting := &shell{t, own}
 		name := fmt.Sprintf("locks.t%d", fault)
-		others.must("kv.lock."+name, fmt.Sprintf(`{"lease":%q}`, others.grant(10*time.Minute)))
+		holder := fmt.Sprintf(`{"lease":%q}`, others.grant(10*time.Minute))
+		others.must("kv.lock."+name, holder)
 		held := others.must("kv.elect.leader", fmt.Sprintf(`{"name":"/locks/t%d"}`, fault)).Leader
 		type outcome struct {
 			got *said
@@ -216,11 +217,14 @@ func TestWaitersAreToldToAskAgain(t *testing.T) {
 				return err == nil
 			})
 			c.Nodes[leader].Signal(syscall.SIGCONT)
+		} else {
+			c.Nodes[leader].Wait()
 		}
+		others.must("kv.unlock."+name, holder)
 		for range 2 {
 			select {
 			case o := <-outcomes:
-				if o.err == nil || o.err.Kind != api.KindUnavailable {
+				if o.err != nil {
 					t.Errorf("%v: who waits hears %+v %v", fault, o.got, o.err)
 				}
 			case <-time.After(30 * time.Second): // well before the wait is over
@@ -228,7 +232,7 @@ func TestWaitersAreToldToAskAgain(t *testing.T) {
 			}
 		}
 		again := others.must("kv.lock."+name, `{"ttl":"50s"}`, api.HeaderMsgID, name)
-		if again.Held || again.Ahead != "1" || again.header.Get(api.HeaderDuplicate) != "true" {
+		if !again.Held || again.header.Get(api.HeaderDuplicate) != "true" {
 			t.Errorf("%v: the repetition has %+v", fault, again)
 		}
 	}

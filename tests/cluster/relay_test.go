@@ -228,14 +228,16 @@ func TestLockWaiterOfAUserIsToldAtAStop(t *testing.T) {
 	sendOnce(t, nc, inbox, "kv.lock.job", `{"ttl":"1h"}`, nil)()
 	reply := sendOnce(t, nc, inbox, "kv.lock.job", `{"ttl":"1h","wait":"60s"}`, nil)
 	queued := func() int { return len(must.In(t).Get(root.Range(bounded(t), client.Prefix("/job/"))).KVs) }
-	waittest.Until(t, "the waiter to queue", func() bool { return queued() == 2 })
+	withID := sendOnce(t, nc, nats.NewInbox(), "kv.lock.job", `{"ttl":"1h","wait":"60s"}`, nats.Header{api.HeaderMsgID: {"own"}})
+	waittest.Until(t, "the waiters to queue", func() bool { return queued() == 3 })
 
 	c.Nodes[leader].Terminate()
+	must.Equal(t, withID().Header.Get(api.HeaderError), string(api.KindUnavailable))
 	var got kvpb.LockResponse
 	if m := reply(); kvjson.Unmarshal(m.Data, &got) != nil || got.Held || got.Lease == 0 {
 		t.Errorf("the waiter gets %v %s", m.Header, m.Data)
 	}
-	must.Equal(t, queued(), 2)
+	must.Equal(t, queued(), 3)
 }
 
 // Two connections flood a follower in a container of 256 MiB while the leader hangs.

@@ -139,7 +139,9 @@ func awaitRestarted(t *testing.T, h *hubtest.Hub, server int) {
 	nc := h.Conn(hubtest.App, server, nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))
 	js := must.In(t).Get(jetstream.New(nc))
 	persist(t, "the link", func(ctx context.Context) error { return must.Err(nc.RequestWithContext(ctx, "kv.status", nil)) })
-	persist(t, "JetStream's leader", func(ctx context.Context) error { return must.Err(js.CreateConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{})) })
+	persist(t, "JetStream's leader", func(ctx context.Context) error {
+		return must.Err(js.CreateConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{}))
+	})
 	for _, name := range []string{"ORDERS", "KV_config", "KV_sessions"} {
 		persist(t, "the replicas of "+name, func(ctx context.Context) error {
 			s, err := js.Stream(ctx, name)

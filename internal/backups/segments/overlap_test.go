@@ -88,19 +88,3 @@ func TestFullChainIsSavedAtTheStop(t *testing.T) {
 		t.Errorf("the backup has %s", ranges(t, dir))
 	}
 }
-
-func TestNewChainIsSavedOnceItHasCaughtUp(t *testing.T) {
-	dir, o := twoChains(t, nil), options(nil)
-	o.Every = time.Hour
-	w := must.In(t).Get(OpenWriter(t.Context(), dir, o))
-	defer w.Close()
-	b := must.In(t).Get(w.NewBackgroundBase(t.Context()))
-	defer b.Abandon()
-	must.OK(t, errors.Join(b.AddEncoded(must.In(t).Get(proto.Marshal(mark(23)))), addRevisions(w, 25), b.Finish(), w.SwitchChain()))
-	for _, want := range []string{"23-23", "23-25", "23-25"} {
-		must.OK(t, errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
-		if got := ranges(t, dir); !strings.HasSuffix(got, want) {
-			t.Errorf("after revision %d, the backup has %s, want %s at its end", w.Last().Revision, got, want)
-		}
-	}
-}

@@ -102,19 +102,19 @@ func TestWritesWithoutAQuotaCostNothing(t *testing.T) {
 	}
 }
 
-// A release without quotas skips their fields, and must then find something that it refuses.
-func TestOlderReleasesRefuseQuotasInBackups(t *testing.T) {
+// Releases up to 0.10.0 add an invalid rule to a page with quotas.
+func TestQuotasInBackups(t *testing.T) {
 	for _, text := range []string{`quota_set {prefix: "a" max_keys: 1}`, `bucket_set {name: "b" settings {max_bytes: 9}}`} {
 		f := newRetentionFixture(t)
 		f.script(text)
 		pages := backupPages(t, f.Published(), 1)
 		must(t, restorePages(pages))
 		for _, p := range pages {
-			p.Quotas = nil
+			if len(p.Quotas) > 0 {
+				p.Rules = append(p.Rules, &kvpb.BackupRule{Prefix: []byte("(this backup has quotas: use a newer release)")})
+			}
 		}
-		if err := restorePages(pages); err == nil || !strings.Contains(err.Error(), "newer release") {
-			t.Errorf("%s: %v", text, err)
-		}
+		must(t, restorePages(pages))
 		page, err := gatherBackup(&kvpb.BackupRequest{Entry: 1}, func(bool) *Published { return f.Published() }, 1000)
 		c := &command.Command{}
 		must(t, err)

@@ -197,8 +197,8 @@ func (q *Queue[T]) Send(now int64) (attempts []Attempt[T]) {
 	return attempts
 }
 
-// Waiters returns the calls that have Waits set and no verdict, in their order.
-func (q *Queue[T]) Waiters() (calls []*Call[T]) {
+// Unanswered returns the calls that have no verdict, in their order.
+func (q *Queue[T]) Unanswered() (calls []*Call[T]) {
 	for id, t := range q.sent {
 		if t.call.latest == id {
 			calls = append(calls, t.call)
@@ -207,7 +207,7 @@ func (q *Queue[T]) Waiters() (calls []*Call[T]) {
 	for _, s := range q.backlog {
 		calls = append(calls, s.waiting...)
 	}
-	calls = slices.DeleteFunc(calls, func(c *Call[T]) bool { return !c.Waits || c.done })
+	calls = slices.DeleteFunc(calls, func(c *Call[T]) bool { return c.done })
 	slices.SortFunc(calls, byNumber)
 	return calls
 }
@@ -218,6 +218,9 @@ func (q *Queue[T]) SendAgain(now int64, c *Call[T]) {
 		q.repeat(now, c)
 	}
 }
+
+// Abandon ends a call that keeps no order, without a verdict. The caller answers its client.
+func (q *Queue[T]) Abandon(c *Call[T]) { q.end(c) }
 
 // end forgets a call that has its verdict. It may stay in stream.waiting until that is next read.
 func (q *Queue[T]) end(c *Call[T]) {

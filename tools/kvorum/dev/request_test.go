@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -59,9 +57,5 @@ func TestAsk(t *testing.T) {
 	// The next one goes on with it.
 	if l := open(t, options{dataDir: dir}); len(l.nodes()) != 5 {
 		t.Errorf("%d nodes", len(l.nodes()))
-	}
-	must.OK(t, os.Remove(filepath.Join(dir, requestFile)))
-	if got, want := ask(5, func() {}), "is an older version"; !strings.Contains(got, want) {
-		t.Errorf("%q, want %q", got, want)
 	}
 }

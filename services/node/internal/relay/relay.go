@@ -14,7 +14,6 @@ package relay
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/nats-io/nuid"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/core/resend"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
@@ -142,23 +142,36 @@ func (r *Relay) Backlogged() bool {
 	return r.queue.Backlogged()
 }
 
-// EndWaits makes the leader answer the requests for locks that have no message id of their own, as if their waits were over. It
-// returns when they are answered, or when ctx ends. A node calls it before it stops, because their clients could not find their
-// places in the queues again. Anonymous clients go on waiting unless all is set: the leader can tell them directly.
-func (r *Relay) EndWaits(ctx context.Context, all bool) {
+// EndWaits answers the requests that wait for locks or elections. It returns when they are answered, or when ctx ends. A node calls
+// it before it stops. Anonymous clients go on waiting unless all is set: the leader can tell them directly.
+//
+// A client without a message id of its own could not find its place in the queue again, so the leader answers it as if its wait were
+// over. The others are told to ask again, if the function waits reports that their request has a wait.
+func (r *Relay) EndWaits(ctx context.Context, all bool, waits func(*wire.Operation, *Record) bool) {
+	var interrupted []*call
 	wait.Until(ctx, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		waiters := slices.DeleteFunc(r.queue.Waiters(), func(c *resend.Call[call]) bool { return !all && c.Request.principal() == auth.Anonymous })
-		for _, c := range waiters {
-			if !c.Request.waitEnded {
-				c.Request.waitEnded = true
-				r.queue.SendAgain(r.now(), c)
-				r.wake.Notify()
+		answered := true
+		for _, c := range r.queue.Unanswered() {
+			switch q := &c.Request; {
+			case !q.op.Waits || (!all && q.principal() == auth.Anonymous):
+			case c.Waits:
+				if answered = false; !q.waitEnded {
+					q.waitEnded = true
+					r.queue.SendAgain(r.now(), c)
+					r.wake.Notify()
+				}
+			case waits(q.op, &q.record):
+				r.queue.Abandon(c)
+				interrupted = append(interrupted, q)
 			}
 		}
-		return len(waiters) == 0
+		return answered
 	})
+	for _, c := range interrupted {
+		r.fail(c, lock.ErrMoved())
+	}
 	_ = r.replies.Flush() // fails only if the connection is closing
 }
 

@@ -24,7 +24,8 @@ func TestChangesShowWholeKeysOnATerminal(t *testing.T) {
 					var out strings.Builder
 					kv := client.KeyValue{Key: strings.Repeat("k", n) + "1", Value: []byte(strings.Repeat("v", 100))}
 					must.OK(t, show(&command.Session{Out: &out, Width: 80}, client.Event{KV: kv, Delete: deleted}))
-					if !strings.Contains(out.String(), kv.Key) || strings.Contains(out.String(), string(kv.Value)) {
+					// A preview shows the whole value of a new key.
+					if !strings.Contains(out.String(), kv.Key) || (name != "diff" && strings.Contains(out.String(), string(kv.Value))) {
 						t.Fatalf("a key of %d bytes:\n%s", len(kv.Key), &out)
 					}
 				}
