@@ -82,7 +82,11 @@ func release(t testing.TB, commit string) string {
 // StartFrom is Start with the programs in a folder, for example of another version.
 func StartFrom(t testing.TB, programs string, o Options) *Cluster {
 	o.programs = programs
-	return Start(t, o)
+	c := Start(t, o)
+	if IsRelease(programs, len(releases)) { // it serves while its version rises, but a rolling upgrade cannot begin then
+		c.AwaitVersion(len(c.Nodes)-o.Joiners, previousClusterVersion)
+	}
+	return c
 }
 
 // From has the process run its program from a folder from its next start on.
