@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -35,7 +36,7 @@ func TestCulprit(t *testing.T) {
 	})
 	out := harness.Run(t, "kvorum", "--server", c.URLs[0], "clients")
 	t.Log(out)
-	if !strings.Contains(out, id) || slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool { return len(line) > 80 }) {
+	if !strings.Contains(out, id) || slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool { return utf8.RuneCountInString(line) > 80 }) {
 		t.Errorf("kvorum clients does not show %s in 80 columns", id)
 	}
 	stop()

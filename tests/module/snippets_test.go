@@ -18,7 +18,7 @@ import (
 
 // snippetImports are the packages that a snippet may use without importing them.
 var snippetImports = []string{
-	"context", "errors", "fmt", "log", "strconv", "strings", "sync", "testing", "time",
+	"context", "crypto/rand", "errors", "fmt", "log", "slices", "strconv", "strings", "sync", "testing", "time",
 	"github.com/nats-io/nats.go", "github.com/nats-io/nats.go/jetstream",
 	product + "/libs/api", product + "/libs/client", product + "/libs/kvorumtest",
 }
