@@ -36,6 +36,9 @@ func newQueues(t *testing.T) *queues {
 	b := q.f.b
 	b.serve("kv.lease.grant", func(_ int, m *nats.Msg) *nats.Msg {
 		req := reads(t, m, &kvpb.LeaseGrantRequest{})
+		if req.GetTtlMillis() <= 0 {
+			return fails(api.KindBadRequest)
+		}
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.lease++

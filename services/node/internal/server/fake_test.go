@@ -38,7 +38,7 @@ type fakeRaft struct {
 	*raftnode.Node // nil: a method that the stages are not meant to call panics
 
 	state     *mvcc.Published
-	term      uint64
+	term      atomic.Uint64 // a timer reads it first, which orders the timer after the test's earlier changes
 	now       int64
 	calls     []string // "read", "await", "recall" and "propose", in order
 	pending   []func() // the reads and recalls that have not run yet
@@ -50,7 +50,7 @@ type fakeRaft struct {
 func (f *fakeRaft) Started() bool          { return true }
 func (f *fakeRaft) State() *mvcc.Published { return f.state }
 func (f *fakeRaft) Role() replica.Role {
-	return replica.Role{Term: f.term, Leading: true, Serving: true}
+	return replica.Role{Term: f.term.Load(), Leading: true, Serving: true}
 }
 func (f *fakeRaft) Now() int64                   { return f.now }
 func (f *fakeRaft) QuorumLatency() time.Duration { return 0 }
@@ -163,7 +163,8 @@ type testServer struct {
 }
 
 func newTestServer(t testing.TB, st emptyStore) *testServer {
-	raft := &fakeRaft{term: 1, now: 1}
+	raft := &fakeRaft{now: 1}
+	raft.term.Store(1)
 	s := &testServer{raft: raft, store: st}
 	s.setState(st.state)
 	data := &cluster.Metadata{View: &cluster.View{}, Store: st.Store}

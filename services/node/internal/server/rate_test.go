@@ -26,12 +26,12 @@ func TestWriteOverTheRateWaitsInOrder(t *testing.T) {
 			s.send(alice, put("c")) // it is not limited, but must not overtake b
 			must.Equal(t, len(s.raft.proposals), 0)
 
-			keys, kind := []string{"b", "c"}, success
+			keys, kind, elections := []string{"b", "c"}, success, uint64(0)
 			if newTerm {
-				s.raft.term++
-				keys, kind = []string{"c"}, api.KindNoLeader
+				keys, kind, elections = []string{"c"}, api.KindNoLeader, 1
 			}
 			must.Equal(t, s.admission.WriteBytes() > 0, true)
+			s.raft.term.Add(elections)
 			time.Sleep(200 * time.Millisecond)
 			synctest.Wait()
 			must.DeepEqual(t, s.raft.proposedKeys(), keys)

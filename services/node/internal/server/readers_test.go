@@ -29,7 +29,8 @@ type testReads struct {
 
 func newTestReads() *testReads {
 	stats := natsbus.NewStats(routing.Endpoints())
-	raft := &fakeRaft{term: 1, state: &mvcc.Published{}}
+	raft := &fakeRaft{state: &mvcc.Published{}}
+	raft.term.Store(1)
 	o := Options{
 		Raft: raft, Data: &cluster.Metadata{View: &cluster.View{}}, Fail: func(error) {},
 		Usage: clients.Members{Ledger: clients.New("a", raft.State, nil)},

@@ -66,7 +66,7 @@ func TestAddedIDDoesNotShortenTheWaitBehindLargeWrites(t *testing.T) {
 // A write that was sent for a former leader must not be proposed by a later one, which could put it after its connection's later writes.
 func TestWriteIsBoundToTheTermOfItsMessage(t *testing.T) {
 	s := newTestServer(t, openEmptyStore(t))
-	s.raft.term = 7
+	s.raft.term.Store(7)
 	s.ServeRelayed([]relay.Relayed{{Subject: api.SubjectPut + "relayed", Header: nats.Header{}, Term: 5}})
 	m := batchOf(put("part"))
 	m.Header.Set(stamp.HeaderTerm, "6")
