@@ -21,7 +21,7 @@ func TestSlowLinkStaysOpen(t *testing.T) {
 	ctx := begin(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true})
 	line := relay.Start(t, c.Leafs[0], relay.Link{})
-	text := harness.Run(t, "kvorum", "nats-config", "--link-account", "", "--keep-jetstream", line.Address)
+	text := harness.Run(t, "kvorum", "nats-config", "--link-account", "", "--keep-jetstream", "--link-timeout", "3s", line.Address)
 	path := must.WriteFile(t, filepath.Join(t.TempDir(), "nats.conf"), text)
 	nc := connect.NATS(t, natstest.Start(t, must.In(t).Get(server.ProcessConfigFile(path))).ClientURL())
 	request(ctx, t, nc, "kv.put.large", strings.Repeat("v", 500_000))

@@ -77,7 +77,7 @@ func (c *cluster) addHub() error {
 
 // hubConfig returns the output of kvorum nats-config, with a user in each account.
 func (c *cluster) hubConfig() (string, error) {
-	args := append([]string{"nats-config", "--keep-jetstream", "--max-payload-bytes", "8MiB",
+	args := append([]string{"nats-config", "--keep-jetstream", "--link-timeout", "3s", "--max-payload-bytes", "8MiB",
 		"--link-account", linkAccount, "--account", appAccount, "--nats-kv-domain", keyValueDomain}, of(c.places, func(p *place) string { return p.leaf })...)
 	var warnings strings.Builder
 	cmd := exec.Command(filepath.Join(c.bin, "kvorum"), args...)

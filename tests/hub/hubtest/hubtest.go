@@ -137,7 +137,7 @@ func (h *Hub) sharedConfig(o Options, dir string) map[string]any {
 }
 
 func (h *Hub) natsConfig(i int, s Store) string {
-	args := []string{"nats-config", "--link-account", Link(i), "--account", App, "--max-payload-bytes", "8MiB"}
+	args := []string{"nats-config", "--link-account", Link(i), "--account", App, "--link-timeout", "3s", "--max-payload-bytes", "8MiB"}
 	if !slices.Contains(s.Flags, "--keep-jetstream") {
 		args = append(args, "--disable-jetstream")
 	}

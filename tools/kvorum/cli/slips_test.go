@@ -73,7 +73,7 @@ var everyUse = []string{
 	"register </r> v -- <true>", "status", "top", "clients <list>", "clients close <node-1:1>", "du </a/>",
 	"member <list>", "member remove <none>", "member promote <none>", "member update --peer-address a:1 <none>",
 	"quota <set> --keys 9 </q/>", "quota remove </q/>", "move-leader <node-1>", "compact <1>", "defrag <node-1>",
-	"nats-config --account A --keep-jetstream <a:1>",
+	"nats-config --account A --keep-jetstream --link-timeout 3s <a:1>",
 	"snapshot <save> <backup>", "snapshot save --follow <backups>", "snapshot status <backup>", "snapshot list <backup>", "snapshot verify <backup>",
 	"import <etcd> <none> <backup>", "import nats-kv <$URL> <b>", "export <etcd> <snapshot>",
 	"export nats-kv <$URL> <b>", "auth <status>", "auth apply <users.yaml>",

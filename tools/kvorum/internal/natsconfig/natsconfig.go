@@ -35,7 +35,8 @@ type Config struct {
 	MaxPayload  uint64   // 0 keeps the hub's own limit
 	HubVersion  string   // the oldest version of nats-server in the hub; empty for the newest
 	// LinkTimeout is how long a leaf link may leave pings unanswered. 0 keeps the hub's own pings.
-	LinkTimeout time.Duration
+	LinkTimeout      time.Duration
+	LinkTimeoutGiven bool
 	// KeepJetStream leaves JetStream on for the clients that reach the store. Either it or DisableJetStream must be set.
 	KeepJetStream, DisableJetStream bool
 	// CA, Cert and Key are files on the hub's servers.
@@ -121,7 +122,7 @@ func (c *Config) Text() (string, error) {
 		}
 		urls = append(urls, u)
 	}
-	if err := c.checkJetStream(); err != nil {
+	if err := cmp.Or(c.checkJetStream(), c.checkPingChoice()); err != nil {
 		return "", err
 	}
 	var w writer

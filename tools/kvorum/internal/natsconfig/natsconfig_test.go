@@ -14,7 +14,7 @@ import (
 )
 
 func valid() Config {
-	return Config{Leafs: []string{"n1:7422"}, LinkAccount: "KVORUM", Accounts: []string{"APP"}, LinkTimeout: DefaultLinkTimeout, KeepJetStream: true}
+	return Config{Leafs: []string{"n1:7422"}, LinkAccount: "KVORUM", Accounts: []string{"APP"}, LinkTimeout: advisedLinkTimeout, LinkTimeoutGiven: true, KeepJetStream: true}
 }
 
 // A hub refuses to start with the whole key.
@@ -100,8 +100,8 @@ func TestPingsOfLeafLinks(t *testing.T) {
 		timeout  time.Duration
 		interval any
 	}{
-		{"", DefaultLinkTimeout, "500ms"}, {"v2.15.3", time.Minute, "10000ms"}, {"3.0", DefaultLinkTimeout, "500ms"},
-		{"", 0, nil}, {"2.15.2", DefaultLinkTimeout, nil}, {"2.15", DefaultLinkTimeout, nil},
+		{"", advisedLinkTimeout, "500ms"}, {"v2.15.3", time.Minute, "10000ms"}, {"3.0", advisedLinkTimeout, "500ms"},
+		{"", 0, nil}, {"2.15.2", advisedLinkTimeout, nil}, {"2.15", advisedLinkTimeout, nil},
 	} {
 		config := valid()
 		config.HubVersion, config.LinkTimeout = c.version, c.timeout

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// DefaultLinkTimeout lets a lock with the default TTL outlast a hung node. The lock's holder has about 6 s for a renewal. The
+	// advisedLinkTimeout lets a lock with the default TTL outlast a hung node. The lock's holder has about 6 s for a renewal. The
 	// hub closes the link after at most 3.5 s, and waits for 1 s before it connects to the next node.
-	DefaultLinkTimeout = 3 * time.Second
+	advisedLinkTimeout = 3 * time.Second
 	linkTimeoutMin     = time.Second
 	linkTimeoutMax     = time.Hour
 	// pingsPerTimeout is the printed ping_max. A hub tolerates a delay of ping_max intervals, and notices a hung node up to one
@@ -57,6 +57,16 @@ func (c *Config) checkPings() error {
 	return nil
 }
 
+// checkPingChoice requires a choice, because nats-server has one setting for all its leaf links, and either default would harm some
+// hubs.
+func (c *Config) checkPingChoice() error {
+	if c.LinkTimeoutGiven || c.hubBefore(leafPingsSince) {
+		return nil
+	}
+	return fmt.Errorf("choose --link-timeout. With %v, locks outlast a hung node, but the hub also disconnects any other leaf node that is "+
+		"silent for that long. With 0, the hub keeps its own pings, and a hung node stops its clients for minutes", advisedLinkTimeout)
+}
+
 // setsPings reports whether the configuration has settings for pings. In an older hub, they would also apply to all clients.
 func (c *Config) setsPings() bool { return c.LinkTimeout != 0 && !c.hubBefore(leafPingsSince) }
 
@@ -65,7 +75,7 @@ func (c *Config) pingNotice() []string {
 	if c.setsPings() {
 		return []string{
 			fmt.Sprintf("The hub will close any leaf link that answers no ping for %v, also those of its other leaf nodes.", c.LinkTimeout),
-			"For slow links, raise --link-timeout. For servers older than 2.15.3, pass --hub-version.",
+			"For servers older than 2.15.3, pass --hub-version.",
 		}
 	}
 	notice := []string{"The hub keeps its own pings. With NATS's defaults, a hung node stops its clients for up to 6 minutes, and ends their locks."}

@@ -23,19 +23,20 @@ func NATSConfigCommand() *command.Command {
 	fs.BoolVar(&c.KeepJetStream, "keep-jetstream", false, "leave JetStream on in those accounts and the link's; its clients can then write keys and forge events")
 	fs.BoolVar(&c.DisableJetStream, "disable-jetstream", false, "turn JetStream off in those accounts and the link's; their streams and buckets become unavailable")
 	fs.StringVar(&c.HubVersion, "hub-version", "", "the oldest `version` of nats-server in the hub; needed if it is older than 2.15.3")
-	fs.DurationVar(&c.LinkTimeout, "link-timeout", natsconfig.DefaultLinkTimeout, "the hub closes any leaf link that answers no ping for this long; 0 keeps its own pings")
+	fs.DurationVar(&c.LinkTimeout, "link-timeout", 0, "the hub closes any of its leaf links that answers no ping for this long, such as 3s; 0 keeps its own pings")
 	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", 0, "set the hub's max_payload, for all its clients; by default it stays as it is")
 	fs.StringVar(&c.CA, "link-ca-file", "", "`path` on the hub's servers of the CA that signed the nodes' certificates")
 	fs.StringVar(&c.Cert, "link-cert-file", "", "`path` on the hub's servers of the link's client certificate")
 	fs.StringVar(&c.Key, "link-key-file", "", "`path` on the hub's servers of that certificate's key")
 	return &command.Command{
 		Name: "nats-config", Args: "ADDRESS...", Summary: "print the configuration for your NATS cluster", Least: 1, Most: 100, Flags: fs,
-		Example: "kvorum nats-config --account APP --keep-jetstream n1:7422 n2:7422 n3:7422\n" +
-			"kvorum nats-config --account APP --disable-jetstream --subject-prefix eu \\\n  --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
+		Example: "kvorum nats-config --account APP --keep-jetstream --link-timeout 3s \\\n  n1:7422 n2:7422 n3:7422\n" +
+			"kvorum nats-config --account APP --disable-jetstream --subject-prefix eu \\\n  --link-timeout 3s --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
 		Details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
 			"the --leaf-listen of a node, with the link's credentials if authentication is enabled. All clients of the hub\n" +
 			"share that user's permissions: the hub's own permissions can separate stores, but not keys. This command\n" +
-			"works offline. It requires either --keep-jetstream or --disable-jetstream, and --account or --link-account.",
+			"works offline. It requires either --keep-jetstream or --disable-jetstream, --account or --link-account,\n" +
+			"and --link-timeout unless --hub-version is older than 2.15.3.",
 		Run: func(_ context.Context, s *command.Session, addresses []string) error {
 			if s.Output != "" {
 				return command.Usagef("nats-config prints NATS's own format: remove --output")
@@ -45,7 +46,7 @@ func NATSConfigCommand() *command.Command {
 				return command.Usagef("name your programs' account with --account, or pass --link-account '' if the hub has no accounts " +
 					"besides the system account. A first account would turn off its JetStream, and could lock out its clients")
 			}
-			c.Leafs, c.Prefix = addresses, s.Login.Hub.SubjectPrefix
+			c.Leafs, c.Prefix, c.LinkTimeoutGiven = addresses, s.Login.Hub.SubjectPrefix, fs.Changed("link-timeout")
 			text, err := c.Text()
 			if err != nil {
 				return command.Usagef("%v", err)
