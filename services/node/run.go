@@ -222,7 +222,9 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 		cancel()
 	}
 	n.members.DelayShutdown(work)
-	n.sendClientsAway()
+	if !cfg.LeaveOnStop {
+		n.sendClientsAway()
+	}
 	n.members.LeaveIfScaledDown(work, n.prepareToLeave)
 	withdraw()
 	n.finishPlainWrites()
@@ -242,10 +244,15 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	return nil
 }
 
+// endWaitsMax bounds the wait for the leader before the clients are sent away. Together with their handover, that takes at most 5 s.
+const endWaitsMax = 700 * time.Millisecond
+
 // sendClientsAway moves stock NATS clients to other nodes. It must be called while the node is a member and relays writes.
 func (n *Node) sendClientsAway() {
 	if !n.data.Alone() {
-		n.server.EndRelayedWaits(n.ctx) // first, because a waiter may know no other node
+		ctx, cancel := context.WithTimeout(n.ctx, endWaitsMax)
+		defer cancel()
+		n.server.EndRelayedWaits(ctx) // first, because a waiter may know no other node
 		n.clients.SendClientsAway()
 	}
 }
