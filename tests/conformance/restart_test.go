@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -104,9 +106,9 @@ func TestStockClientsInARollingRestart(t *testing.T) {
 	python := pythonLibrary("nats-py", "stock.py")
 	python.require(t)
 	typeScriptLibrary().require(t)
-	for _, name := range []string{"plain", "secured"} {
+	for _, name := range []string{"plain", "secured", "websocket"} {
 		t.Run(name, func(t *testing.T) {
-			c := harness.Start(t, harness.Options{Nodes: 3, NatsKV: true, OwnUsers: true})
+			c := harness.Start(t, harness.Options{Nodes: 3, NatsKV: true, OwnUsers: true, Doors: name == "websocket"})
 			urls, ca := strings.Join(c.URLs, ","), ""
 			var options []nats.Option
 			if name == "secured" {
@@ -129,8 +131,12 @@ func TestStockClientsInARollingRestart(t *testing.T) {
 			nc := connect.NATS(t, urls, options...)
 			must.In(t).Get(must.In(t).Get(jetstream.New(nc)).CreateKeyValue(waittest.Context(t), jetstream.KeyValueConfig{Bucket: "b"}))
 			nc.Close()
-			stops := []func() []writeCount{
-				startStockScript(t, urls, ca, "python", python.argv...), startStockScript(t, urls, ca, "js", "node", "drivers/stock.mjs"), startStockGo(t, urls, options),
+			var stops []func() []writeCount
+			if name == "websocket" {
+				stops = append(stops, startStockGo(t, "ws://"+strings.Join(c.Websockets, ",ws://"), nil))
+			} else {
+				stops = append(stops, startStockScript(t, urls, ca, "python", python.argv...),
+					startStockScript(t, urls, ca, "js", "node", "drivers/stock.mjs"), startStockGo(t, urls, options))
 			}
 			var cl *client.Client
 			for i, node := range c.Nodes {
@@ -139,12 +145,38 @@ func TestStockClientsInARollingRestart(t *testing.T) {
 				cl = awaitNode(i)
 			}
 			for _, stop := range stops {
-				for _, count := range stop() {
-					if applied := must.In(t).Get(cl.Get(waittest.Context(t), count.key())).Version; count.Failed > 0 || applied != count.Sent {
-						t.Errorf("%+v, and %d writes have taken effect", count, applied)
-					}
-				}
+				checkWrites(t, cl, stop())
 			}
 		})
 	}
+}
+
+// checkWrites checks that no write has failed, and that each has taken effect once.
+func checkWrites(t *testing.T, cl *client.Client, counts []writeCount) {
+	for _, count := range counts {
+		if applied := must.In(t).Get(cl.Get(waittest.Context(t), count.key())).Version; count.Failed > 0 || applied != count.Sent {
+			t.Errorf("%+v, and %d writes have taken effect", count, applied)
+		}
+	}
+}
+
+// The other nodes close their routes to a node that has left, so its clients must have their replies before that.
+func TestStockClientsOfANodeThatLeaves(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 3, Joiners: 1, NatsKV: true})
+	cl, leaver := c.Client(), c.Nodes[3]
+	js := must.In(t).Get(jetstream.New(connect.NATS(t, c.URLs[0])))
+	must.In(t).Get(js.CreateKeyValue(waittest.Context(t), jetstream.KeyValueConfig{Bucket: "b"}))
+	leaver.With("--leave-on-stop")
+	leaver.Start()
+	c.AwaitStatus("the new node to be ready", cl, 3, (*kvpb.StatusResponse).GetReady)
+	stop := startStockGo(t, c.URLs[3]+","+c.URLs[0], []nats.Option{nats.DontRandomize()})
+	c.Until("each client's first write", func(ctx context.Context) bool {
+		return !slices.ContainsFunc(stockSubjects("go"), func(subject string) bool {
+			_, err := cl.Get(ctx, writeCount{Subject: subject}.key())
+			return err != nil
+		})
+	})
+	leaver.Terminate()
+	checkWrites(t, cl, stop())
+	must.Equal(t, len(must.In(t).Get(cl.Members(waittest.Context(t))).GetMembers()), 3)
 }

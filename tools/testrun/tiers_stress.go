@@ -75,7 +75,7 @@ func stressPhases(g groups) []phase {
 		{name: "soak", about: "scaled-down lifetimes and sizes", slots: 6, requires: linux, takes: 4 * time.Minute, steps: script(torture + "--soak --time 2m")},
 		{name: "releases", about: "upgrades from every release", slots: 2, needs: programs,
 			steps: []step{{dirs: upgrades.dirs(), run: upgrades.pattern(), env: "KVORUM_TEST_RELEASES=", flags: "-p 2"}}},
-		{name: "long-tests", about: "the tests that take too long for CI", slots: 4, needs: programs,
+		{name: "long-tests", about: "the tests that take too long for CI", slots: 4, needs: clients,
 			steps: []step{{dirs: long.dirs(), run: long.pattern(), flags: "-p 2"}}},
 		{name: "users", about: "a part of tests/cluster with authentication", slots: 4, needs: programs,
 			steps: []step{{dirs: []string{"tests/cluster"}, run: withUsers, env: "KVORUM_TEST_USERS=1", flags: "-parallel 4"}}},
