@@ -11,10 +11,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-const (
-	composeGuide = "docs/install/compose.md"
-	backupGuide  = "docs/operate/backup.md"
-)
+const composeGuide = "docs/install/compose.md"
 
 // runREADME runs the requests of the README's quick start on the host, and its kvorum commands in a container.
 func (s *stack) runREADME() {
@@ -47,14 +44,14 @@ func (s *stack) commands(page, heading string, blocks int) []string {
 // restore saves the stack, removes it with its volumes, and starts another one from the backup.
 func (s *stack) restore() {
 	s.t.Helper()
-	blocks := s.commands(backupGuide, "With the compose file", 2)
+	blocks := s.commands(composeGuide, "Back up and restore", 2)
 	s.runScript(s.env, blocks[0]+blocks[1])
 }
 
 // recoverMajority starts a new stack from the data of node-1.
 func (s *stack) recoverMajority() {
 	s.t.Helper()
-	s.runScript(s.env, s.commands(composeGuide, "Recover a lost majority", 1)[0]+s.commands(backupGuide, "With the compose file", 2)[1])
+	s.runScript(s.env, s.commands(composeGuide, "Recover a lost majority", 1)[0]+s.commands(composeGuide, "Back up and restore", 2)[1])
 }
 
 // replaceSecret gives the stack a secret of its own. Compose would read .env from the repository, so

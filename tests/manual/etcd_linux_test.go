@@ -50,25 +50,19 @@ func TestEtcd(t *testing.T) {
 	l.do("mv kubernetes /etc/\n"+startEtcd, controlPlane...)
 	l.do("until "+etcdctlAtEtcd+"endpoint health; do sleep 0.2; done\n"+
 		"for key in default kube-public kube-system; do "+etcdctlAtEtcd+"put /registry/namespaces/$key x; done", "cp-1")
-	l.open(secureCluster).follow(prepareNodes...)
+	l.open(installGuide).follow(prepareNodes...)
 
 	l.open("docs/reference/etcd-compatibility.md").follow("The gateway key")
 	migration := l.open("docs/install/from-etcd.md")
 	migration.follow("2. Prepare the gateways", "3. Copy while etcd serves")
 	// The import records this write, so the backup ends with an event instead of a snapshot.
 	l.do(etcdctlAtEtcd+"put /registry/leases/kube-node-lease/cp-1 x", "cp-1")
-	migration.follow("4. Stop the writers")
-	const start = "5. Start Kvorum"
-	migration.followNext(start)
-	l.open(backupGuide).replacing("kvorum-node restore ", "kvorum-node restore --bump-revision 0 ",
-		"1 keys as of revision 2", "4 keys as of revision 5", "revision 3186830676500", "revision 5",
-		"That revision was taken from this machine's clock, which read 2027-01-04T20:18:26Z.\n", "").follow(moveDataAside, restoreFirstNode)
-	migration.follow(start, "6. Compare the stores")
+	migration.follow("4. Stop the API servers", "5. Start Kvorum", "6. Compare the stores")
 	const replace = "7. Replace etcd with the gateways"
 	migration.followNext(replace)
 	l.do(stopEtcd, controlPlane...)
 	migration.follow(replace)
-	migration.follow("8. Enable users, and check", "1. Stop the writers, and export", "2. Restore on every member")
+	migration.follow("8. Enable users, and check", "1. Stop the API servers, and export", "2. Restore on every member")
 	l.do(startEtcd, controlPlane...)
 	migration.followRest()
 

@@ -21,24 +21,26 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-const secureCluster = "docs/install/secure-cluster.md"
+const installGuide = "docs/install/machines.md"
 
-// Several guides refer to these steps of the restore procedure.
+// The steps of the restore procedure.
 const (
 	backupGuide      = "docs/operate/backup.md"
 	moveDataAside    = "2. Stop the nodes, and move their data aside"
-	restoreFirstNode = "3. Restore on the first node"
+	listNodes        = "3. List the nodes of the new cluster"
+	restoreFirstNode = "4. Restore on the first node"
+	startRestored    = "5. Start the nodes, and check"
 )
 
-// Several guides refer to these steps of changing the members.
 const (
 	membershipGuide = "docs/operate/membership.md"
-	copySettings    = "Copy the settings to a new machine"
 	growSingleNode  = "Grow a single node"
 )
 
 // prepareNodes are the steps of the installation guide before the nodes start.
-var prepareNodes = []string{"1. Install the package", "The certificates", "The secret", "3. Configure the nodes"}
+var prepareNodes = []string{"1. Install the package", "2. Share a secret", "3. Configure the services", "4. Set up TLS"}
+
+const startCluster = "5. Start the cluster"
 
 var nodes = []string{"node-1", "node-2", "node-3"}
 
@@ -46,7 +48,7 @@ var nodes = []string{"node-1", "node-2", "node-3"}
 func installSecure(t *testing.T) *lab {
 	t.Helper()
 	l := newLab(t, "admin", "node-1", "node-2", "node-3")
-	l.open(secureCluster).followRest()
+	l.open(installGuide).followRest()
 	return l
 }
 
@@ -78,8 +80,12 @@ func TestSettings(t *testing.T) {
 
 func TestRestore(t *testing.T) {
 	l := installSecure(t)
-	l.do("kvorum snapshot save monday.backup; kvorum put /db/primary wrong", "admin")
-	l.open(backupGuide).follow("1. Verify the backup", moveDataAside, restoreFirstNode, "4. Start the nodes, and check")
+	guide := l.open(backupGuide)
+	guide.follow("Save")
+	l.do("kvorum put /db/primary wrong", "admin")
+	// The nodes have the settings of a cluster that has grown.
+	l.do(`sed -i 's|^peers.*|join = tls://10.0.0.1:4222,tls://10.0.0.2:4222|' /etc/kvorum/node.conf`, nodes...)
+	guide.follow("1. Verify the backup", moveDataAside, listNodes, restoreFirstNode, startRestored)
 	l.do("ls /var/lib/kvorum-old.*/LINEAGE", nodes...)
 	// The fan-outs kept running.
 	l.do("kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
@@ -90,16 +96,16 @@ func TestRestoreWithoutAMachine(t *testing.T) {
 	l.do("kvorum snapshot save monday.backup; scp monday.backup node-1:restore.backup", "admin")
 	l.lose("node-3")
 	restore := l.open(backupGuide).replacing("node-1, node-2 and node-3", "node-1 and node-2")
-	restore.follow("If a machine is gone", moveDataAside, restoreFirstNode)
+	restore.follow(moveDataAside, "If a machine is gone", restoreFirstNode)
 	l.do("systemctl start kvorum-node", "node-1")
-	l.do("kvorum get /db/primary", "admin")
+	l.do("kvorum get /db/primary; kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
 	l.open(membershipGuide).replacing("node-1, node-2 and node-3", "node-1 and node-2").follow(growSingleNode)
 	l.do("until kvorum member list | grep '^node-2 *voter'; do sleep 0.2; done", "admin")
 }
 
 func TestGrowingASingleNode(t *testing.T) {
 	l := newLab(t, "admin", "node-1", "node-2", "node-3")
-	installation := l.open(secureCluster)
+	installation := l.open(installGuide)
 	installation.follow(prepareNodes...)
 	l.do("sed -i '/^peers/s/,.*//' /etc/kvorum/node.conf; systemctl enable --now kvorum-node", "node-1")
 	const kvorum = "kvorum --server tls://10.0.0.1:4222 --ca-file certs/ca.crt --cert-file certs/node-1.crt --key-file certs/node-1.key "
@@ -114,8 +120,7 @@ func TestGrowingASingleNode(t *testing.T) {
 
 func TestRestoreDrill(t *testing.T) {
 	l := installSecure(t)
-	l.do("kvorum snapshot save monday.backup", "admin")
-	l.open(backupGuide).follow("1. Restore the copy", "2. Use it", "3. Remove it")
+	l.open(backupGuide).follow("Save", "Practise a restore")
 }
 
 // The machines are new, so they have no data directory yet.
@@ -127,13 +132,9 @@ func TestRestoreFromObjectStorage(t *testing.T) {
 	for _, name := range nodes {
 		l.boot(name)
 	}
-	l.open(secureCluster).follow(prepareNodes...)
+	l.open(installGuide).follow(prepareNodes...)
 	l.do(credentials+"(umask 077; echo "+key.String()+" >backup.key)", "node-1")
-	restore := l.open(backupGuide)
-	restore.follow(moveDataAside)
-	l.open("docs/operate/backup-s3.md").follow("5. Restore")
-	l.do("systemctl enable --now --no-block kvorum-watch", "node-1", "node-2") // as the page says for new machines
-	restore.follow("4. Start the nodes, and check")
+	l.open(backupGuide).follow(moveDataAside, listNodes, "From object storage", startRestored)
 }
 
 // serveS3 offers an object store at an address of admin, and returns the commands that select it.
@@ -187,11 +188,7 @@ func TestLostMajority(t *testing.T) {
 	recovery.follow("1. Confirm the loss", "2. Save and verify the survivor's data")
 	l.boot("node-1")
 	l.boot("node-2")
-	recovery.follow("3. Replace the lost machines")
-	for _, name := range []string{"node-1", "node-2"} {
-		l.open(membershipGuide).replacing("node-1", "node-3", "node-4", name).follow(copySettings)
-	}
-	recovery.follow("4. Restore on the first node")
+	recovery.follow("3. Prepare the settings", "4. Set up two new machines")
 	// With those settings unchanged, a restore fails, and with peers added it warns. The survivor's address is foreign only on another machine.
 	const restore = `if kvorum-node restore restore.backup --config joined.conf --data-dir trial; then false; fi
 		kvorum-node restore restore.backup --config joined.conf --data-dir trial --peers "$(hostname)=10.0.0.9:7000" 2>warnings
@@ -199,23 +196,22 @@ func TestLostMajority(t *testing.T) {
 		`
 	l.do("scp node-3:joined.conf .\n"+restore+"grep 'advertise is not' warnings", "node-1")
 	l.do("scp node-1:restore.backup .\n"+restore+"if grep advertise warnings; then false; fi", "node-3")
-	l.open(backupGuide).follow(moveDataAside, restoreFirstNode)
 	recovery.followRest()
 }
 
-// installPackages follows the guide for machines, except for enabling authentication. The script settings
-// runs on each node before it starts. tests/packages runs the same page with systemd.
-func (l *lab) installPackages(settings string) {
+// installWithoutTLS follows the installation guide until the nodes run, with a gateway and the console. The script settings
+// runs on each node before it starts. tests/packages runs the same steps with systemd.
+func (l *lab) installWithoutTLS(settings string) {
 	l.t.Helper()
-	guide := l.machinesGuide()
-	l.do(guide["1. Install"][0], nodes...)
-	l.do("echo dGhlIHNlY3JldCBvZiB0aGlzIHRlc3QncyBtYWNoaW5lcw | "+guide["2. Share a secret"][1], nodes...)
-	l.do(settings+"\n"+guide["3. Start the nodes"][0], nodes...)
-	l.do(guide["4. Start the fan-outs"][0], "node-1", "node-2")
-	more := guide["6. Start what else you need"]
-	l.do(more[1]+more[2], "node-3")
+	guide := l.open(installGuide)
+	guide.follow(prepareNodes[:3]...)
+	l.do(settings, nodes...)
+	guide.follow(startCluster)
+	optional := l.indentedBlocks("Optional services")
+	l.do(optional[1]+optional[2], "node-3")
 }
 
-func (l *lab) machinesGuide() map[string][]string {
-	return must.CodeBlocks(l.t, repository+"/docs/install/machines.md")
+// indentedBlocks returns the commands below a heading of the installation guide that only some of its readers run.
+func (l *lab) indentedBlocks(heading string) []string {
+	return must.CodeBlocks(l.t, repository+"/"+installGuide)[heading]
 }

@@ -15,13 +15,6 @@ func TestCurl(t *testing.T) {
 	p.followRest()
 }
 
-func TestLockPermissionsAndEncryptedDisk(t *testing.T) {
-	l := installSecure(t)
-	l.open("docs/concepts/locks.md").follow("Permissions")
-
-	// A directory stands for the new ext4 volume: the page's commands for LUKS need a disk and a TPM.
-	l.do(`install -d -m 755 /var/lib/volume; mkdir -m 700 /var/lib/volume/lost+found
-		echo '/var/lib/volume /var/lib/kvorum none bind 0 0' >>/etc/fstab`, "node-3")
-	l.open("docs/operate/encryption.md").followRest()
-	l.do("test -s /var/lib/volume/LINEAGE", "node-3")
+func TestLockPermissions(t *testing.T) {
+	installSecure(t).open("docs/concepts/locks.md").follow("Permissions")
 }

@@ -27,7 +27,7 @@ func installWithRules(t *testing.T, joiner string) (*lab, *issuertest.Issuer) {
 		listener := l.listen(name, "127.0.0.1:9000")
 		go func() { _ = server.Serve(listener) }()
 	}
-	install := l.open(secureCluster)
+	install := l.open(installGuide)
 	install.follow(prepareNodes...)
 	l.do("kvorum cert user thief; kvorum cert user nobody; kvorum cert revoke thief", "admin")
 	l.do(`scp admin:certs/crl.pem /etc/kvorum/

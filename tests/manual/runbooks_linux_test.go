@@ -14,7 +14,7 @@ var roles = newMask(`^(node-\d) (leader|voter) `, "$1 VOTER ")
 func TestRunbooks(t *testing.T) {
 	needs(t, "curl")
 	l := newLab(t, "admin", "node-1", "node-2", "node-3")
-	install := l.open(secureCluster)
+	install := l.open(installGuide)
 	install.follow(prepareNodes...)
 	l.do("echo 'slow-request = 1ns' >>/etc/kvorum/node.conf", "node-1")
 	install.followRest()
@@ -30,7 +30,6 @@ func TestRunbooks(t *testing.T) {
 	p := l.open("docs/operate/troubleshooting.md", masks...)
 	slowWrites := l.open("docs/operate/slow-writes.md", masks...)
 	l.open("docs/operate/status.md").followRest()
-	l.open("docs/reference/status.md").followRest()
 
 	const stop = "systemctl stop kvorum-node"
 	l.do(stop, "node-2")
@@ -100,7 +99,7 @@ func TestReplacingAMachine(t *testing.T) {
 	l, _ := installWithRules(t, "node-4")
 	l.lose("node-3")
 	membership := l.open(membershipGuide, roles)
-	membership.follow("Replace a machine", copySettings, "Join the cluster")
+	membership.follow("1. Copy the settings", "2. Join the cluster", "3. Clean up")
 	l.wantRules("node-4")
 
 	// The services start with the settings that the page has left.
@@ -109,7 +108,7 @@ func TestReplacingAMachine(t *testing.T) {
 	l.do("until kvorum status --check --node node-4; do sleep 0.2; done; kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
 
 	// A node with those settings finds the cluster after it has lost its disk.
-	l.open("docs/reference/membership.md").follow("After several replacements")
+	membership.follow("After several replacements")
 	l.do("systemctl stop kvorum-node; find /var/lib/kvorum -mindepth 1 -delete; systemctl start kvorum-node", "node-2")
 	l.do("until kvorum status --check --node node-2; do sleep 0.2; done", "admin")
 }

@@ -22,26 +22,25 @@ const alicePassword = "the-password-of-alice"
 // A stock client has its password from the start, and writes all the time. It is restarted once, when the guide gives it the CA.
 func TestSecuringARunningCluster(t *testing.T) {
 	l := newLab(t, "admin", "node-1", "node-2", "node-3")
-	l.installPackages(`echo "allow-anonymous = true" | tee -a /etc/kvorum/node.conf >>/etc/kvorum/etcd.conf`)
+	l.installWithoutTLS(`echo "allow-anonymous = true" | tee -a /etc/kvorum/node.conf >>/etc/kvorum/etcd.conf`)
 	l.do("kvorum put /db/primary 10.0.0.6", "node-1")
 	w := &stockWriter{lab: l}
 	stop := w.start()
 
-	anyNode := newMask(`, gateway 10.0.0.3:2379$`, "") // the gateway reports to the node that it is connected to
-	anyRevision, anyRow := newMask(`^\d+$`, "REVISION"), newMask(`^(node-\d) VOTER true .*`, "$1 is ready")
-	security := l.open("docs/operate/security.md", anyNode, anyRevision, anyRow).
+	anyRevision := newMask(`^\d+$`, "REVISION")
+	security := l.open("docs/operate/security.md", anyRevision).
 		replacing("head -c 24 /dev/urandom | base64 > alice.password", "echo "+alicePassword+" > alice.password")
-	l.open(secureCluster).follow("The certificates")
-	security.follow("2. Certificates")
+
+	security.follow("1. Certificates")
 	for range 4 { // until TLS is optional
-		security.followNext("3. TLS")
+		security.followNext("2. TLS")
 	}
 	w.awaitProgress()
 	l.do("kvorum clients --plain --limit 100 | grep 'without TLS, stock-writer'", "admin")
 	stop()
 	stop = w.start(nats.RootCAs(filepath.Join(l.homes, "admin/certs/ca.crt")))
 	l.do("if kvorum clients --plain --limit 100 | grep stock-writer; then false; fi", "admin")
-	security.follow("3. TLS", "4. Users")
+	security.follow("2. TLS", "3. Users")
 	w.awaitProgress()
 	stop()
 	l.do(fmt.Sprintf(`test "$(kvorum list /db/load/ --count)" = %d`, w.written.Load()), "admin")

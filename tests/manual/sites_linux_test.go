@@ -54,10 +54,7 @@ func (l *lab) awaitStandby() {
 // addStandby follows the standby guide until far-1 has joined and caught up.
 func addStandby(p *page) {
 	p.t.Helper()
-	const add = "Add a standby"
-	p.followNext(add)
-	p.open(membershipGuide).replacing("node-4", "far-1").follow(copySettings)
-	p.follow(add)
+	p.follow("Add a standby")
 	p.awaitStandby()
 }
 
@@ -77,11 +74,7 @@ func TestLosingTheFirstSite(t *testing.T) {
 	issuer.Down.Store(true)
 	// After a restart without a leader, it accepts no user's login.
 	l.do("truncate -s 0 /var/log/kvorum-node.log; systemctl restart kvorum-node; until grep partitioned /var/log/kvorum-node.log; do sleep 0.2; done", "far-1")
-	p.follow("2. Save and verify the standby's data")
-	const restore = "3. Restore it as a new cluster"
-	p.followNext(restore)
-	l.open(backupGuide).replacing("node-1", "far-1").follow(restoreFirstNode)
-	p.follow(restore, "4. Move the clients")
+	p.follow("2. Save and verify the standby's data", "3. Restore it as a new cluster", "4. Move the clients")
 	l.wantRules("far-1")
 	l.do("grep ^crl-file /etc/kvorum/watch.conf", "far-1")
 

@@ -56,19 +56,17 @@ func TestStrangers(t *testing.T) {
 		withUsers     *regexp.Regexp
 		checkRestored func(*lab, stranger.Client)
 	}{
-		"machines": {
-			install: func(l *lab) { l.installPackages(allListeners) },
+		"without TLS": {
+			install: func(l *lab) { l.installWithoutTLS(allListeners) },
 			secure: func(l *lab) {
-				connect := l.machinesGuide()["5. Connect clients"]
-				l.do(connect[0], "node-1")
-				l.do("scp node-1:root.password .\n"+connect[1], "admin")
+				l.do(strings.Join(l.indentedBlocks("Without TLS"), "")+"unset KVORUM_USER KVORUM_CLI_PASSWORD_FILE", "admin")
 			},
 			kvorum:       "kvorum --secret-file /etc/kvorum/cluster.secret",
 			disable:      forceDisable,
 			withoutUsers: stranger.Protected, withUsers: stranger.NoLogin,
 			checkRestored: checkWaysOut,
 		},
-		"secure-cluster": {
+		"TLS": {
 			install:      func(l *lab) { l.startSecure(true) },
 			secure:       enableSecure,
 			kvorum:       secureKvorum,
@@ -117,17 +115,17 @@ func TestStrangers(t *testing.T) {
 // startSecure follows the guide for production until the nodes run, with all listeners and a gateway.
 func (l *lab) startSecure(clientCertAuth bool) {
 	l.t.Helper()
-	guide := l.open(secureCluster)
+	guide := l.open(installGuide)
 	if !clientCertAuth {
-		guide.replacing("client-cert-auth = true\n", "")
+		guide.replacing(`echo "client-cert-auth = true" >> /etc/kvorum/node.conf`, "")
 	}
 	guide.follow(prepareNodes...)
 	l.do(allListeners, nodes...)
-	guide.follow("4. Start the cluster")
+	guide.follow(startCluster)
 	l.do(secureGateway, "node-3")
 }
 
-func enableSecure(l *lab) { l.open(secureCluster).follow("5. Connect", "6. Enable authentication") }
+func enableSecure(l *lab) { l.open(installGuide).follow("6. Connect") }
 
 // checkCertificateAdmits gives the client a certificate. The WebSocket port asks for one only with --client-cert-auth.
 func checkCertificateAdmits(l *lab, client stranger.Client) {
@@ -156,7 +154,8 @@ func checkWaysOut(l *lab, anonymous stranger.Client) {
 
 	// A node joins through one that is still protected.
 	l.do("cp /etc/kvorum/cluster.secret .", "node-1")
-	l.do(l.machinesGuide()["1. Install"][0]+`scp node-1:cluster.secret .
+	l.do(`apt install ./kvorum_*.deb
+		scp node-1:cluster.secret .
 		install -m 640 -g kvorum cluster.secret /etc/kvorum/
 		echo "join = nats://10.0.0.2:4222" >>/etc/kvorum/node.conf
 		systemctl start kvorum-node

@@ -3,6 +3,7 @@ package manual
 import (
 	"fmt"
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/tests/harness"
@@ -97,6 +98,20 @@ func TestKeyValueAPI(t *testing.T) {
 		until jetstream add config; do sleep 0.2; done
 		jetstream add flags; jetstream put config a 1; jetstream put config b 2; jetstream put flags dark on`, "admin")
 	l.open("docs/use/nats-kv.md").followRest()
+}
+
+func TestYourNATS(t *testing.T) {
+	l := newLab(t, nodes...)
+	l.programs = append(l.programs, harness.NATSCLI(t), harness.NATSServer(t))
+	l.boot("admin")
+	l.installWithoutTLS("echo 'leaf-listen = 0.0.0.0:7422' >>/etc/kvorum/node.conf")
+	l.do(strings.Join(l.indentedBlocks("Without TLS"), ""), "admin")
+	p := l.open("docs/use/your-nats.md").replacing("hub-1", "127.0.0.1")
+	p.follow("2. Create a user for the links", "3. Configure your servers")
+	l.do(`sed 's/^  "APP": {/& users: [{user: app, password: PASSWORD}]/' kvorum.conf >hub.conf
+		(nats-server -c hub.conf >/var/log/hub.log 2>&1 &)
+		until nats --server nats://app:PASSWORD@127.0.0.1 req kv.get.app.mode '' | grep not_found; do sleep 0.2; done`, "admin")
+	p.followRest()
 }
 
 func TestImportFromConsul(t *testing.T) {

@@ -57,7 +57,7 @@ var (
 
 // tests/cluster sees to it that the reference has the metrics that there are.
 func TestMetricsExist(t *testing.T) {
-	known := text(t, reference) + text(t, "../../docs/reference/backups.md") // the writer of a backup has its own
+	known := text(t, reference) + text(t, "../../docs/reference/backup-format.md") // the writer of a backup has its own
 	for _, path := range []string{rules, dashboard} {
 		for _, name := range metric.FindAllString(text(t, path), -1) {
 			name = part.ReplaceAllString(name, "")

@@ -36,20 +36,23 @@ func TestPackages(t *testing.T) {
 // machines takes the steps of the manual with the package in one folder, and updates to that
 // in another.
 func machines(t *testing.T, l *lab, old, update string) {
-	steps := readManual(t)
+	steps := readManual(t, "install/machines.md")
 	nodes := []*machine{l.boot(t, "node-1", "10.0.0.1"), l.boot(t, "node-2", "10.0.0.2"), l.boot(t, "node-3", "10.0.0.3")}
 	client := l.boot(t, "node-4", "10.0.0.4")
 
-	install := steps.scripts(t, "1. Install", 1)[0]
+	install := steps.scripts(t, "1. Install the package", 1)[0]
 	secret := steps.scripts(t, "2. Share a secret", 2)
-	start := steps.scripts(t, "3. Start the nodes", 1)[0]
-	shared := nodes[0].run(t, secret[0])
+	configure := steps.scripts(t, "3. Configure the services", 2)
+	start := steps.scripts(t, "5. Start the cluster", 2)
+	// The client stands for the machine admin. The machines have no SSH, so the test copies the secret.
+	shared := client.run(t, "scp() { :; }\n"+secret[0]+"cat certs/cluster.secret")
+	startNode := "cat >cluster.secret\n" + secret[1] + configure[0] + start[0]
 	for _, m := range append(nodes, client) {
 		m.give(t, old)
 		m.run(t, install)
 		m.isQuiet(t)
 	}
-	// The figure in docs/install/machines.md, times ten.
+	// The figure in docs/reference/deployment.md, times ten.
 	for _, name := range []string{"node", "watch", "etcd", "console"} {
 		client.run(t, "systemd-analyze security --no-pager --offline=true --threshold=12 kvorum-"+name+".service")
 	}
@@ -57,20 +60,20 @@ func machines(t *testing.T, l *lab, old, update string) {
 		t.Errorf("the package changes an administrator's own unit: %s", out)
 	}
 	for _, m := range nodes {
-		m.answer(t, secret[1], shared)
-		m.run(t, start)
+		m.answer(t, startNode, shared)
 	}
 	for _, m := range nodes[:2] {
-		m.run(t, steps.scripts(t, "4. Start the fan-outs", 1)[0])
+		m.run(t, configure[1]+start[1])
 	}
-	logIn := steps.scripts(t, "5. Connect clients", 2)
-	nodes[0].run(t, "systemctl start kvorum-node\n"+logIn[0])
-	client.answer(t, "umask 077; cat >root.password", nodes[0].run(t, "cat root.password"))
-	use := logIn[1]
+	logIn := steps.scripts(t, "Without TLS", 2)
+	nodes[0].run(t, "systemctl start kvorum-node") // which waits until it serves
+	client.run(t, logIn[0])
+	servers, _, _ := strings.Cut(logIn[0], "\n")
+	use := servers + "\n" + logIn[1]
 	if out := client.run(t, use); !strings.Contains(out, "put /db/primary 10.0.0.6") {
 		t.Fatalf("%s", out)
 	}
-	more := steps.scripts(t, "6. Start what else you need", 3)
+	more := steps.scripts(t, "Optional services", 3)
 	nodes[0].run(t, more[0])
 	nodes[2].run(t, more[1])
 	nodes[0].run(t, more[2])
@@ -93,7 +96,7 @@ func machines(t *testing.T, l *lab, old, update string) {
 	for _, m := range nodes {
 		before := m.run(t, running)
 		m.give(t, update)
-		m.run(t, steps.scripts(t, "Upgrade", 1)[0])
+		m.run(t, readManual(t, "operate/upgrade.md").scripts(t, "With the packages", 1)[0])
 		if after := m.run(t, running); len(strings.Fields(after)) != len(strings.Fields(before)) || strings.Contains(after, "deleted") {
 			t.Errorf("%s ran %s, and after the update it runs %s", m.name, before, after)
 		}
@@ -105,8 +108,7 @@ func machines(t *testing.T, l *lab, old, update string) {
 	}
 
 	// A fourth machine takes the same steps.
-	client.answer(t, secret[1], shared)
-	client.run(t, start+"systemctl start kvorum-node") // which waits until it serves
+	client.answer(t, startNode+"systemctl start kvorum-node", shared) // which waits until it serves
 	if out := client.run(t, "kvorum member list --secret-file /etc/kvorum/cluster.secret"); !strings.Contains(out, "node-4") {
 		t.Errorf("no member has the name of the fourth machine:\n%s", out)
 	}

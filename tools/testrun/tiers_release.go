@@ -19,7 +19,7 @@ func releasePhases(g groups) []phase {
 	}
 	return []phase{
 		{name: "packages", about: "the system packages, on machines with systemd", slots: 4, needs: programs, takes: 5 * time.Minute,
-			inputs: []string{"deploy/systemd", "docs/install/machines.md", "tests/packages", "tools/dist"},
+			inputs: []string{"deploy/systemd", "docs/install/machines.md", "docs/operate/upgrade.md", "tests/packages", "tools/dist"},
 			steps:  []step{{dirs: g.packages, env: `KVORUM_TEST_PACKAGES="$(` + root.condition + ` && have mmdebstrap systemd-nspawn ip && echo 1)"`}}},
 		{name: "macos", about: "the linter on the programs and tests for macOS",
 			inputs: []string{"*_linux.go", "*_other.go"}, steps: script("make lint-macos")},

@@ -25,9 +25,9 @@ func (e *Evidence) policies() (all []*kvpb.Policy) {
 func unequalRules(e *Evidence) (all []Finding) {
 	var programs [][]string
 	for _, found := range policy.Compare(e.policies()) {
-		f := Finding{Level: Warning, Summary: found.Summary, Detail: found.Detail, Runbook: "same-rules.md#a-file-is-unsafe-or-not-in-effect"}
+		f := Finding{Level: Warning, Summary: found.Summary, Detail: found.Detail, Runbook: "status.md#a-file-is-unsafe-or-not-in-effect"}
 		if found.Differs {
-			f.Runbook = "same-rules.md#a-program-differs"
+			f.Runbook = "status.md#a-program-differs"
 		}
 		i := slices.Index(all, f)
 		if i < 0 {
