@@ -12,7 +12,7 @@ RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover restart degraded growth neighbours kubernetes clients quick
+.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover restart degraded growth clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -127,17 +127,10 @@ degraded: ## slow links, disks and processors beside etcd, in tools/bench/result
 	cd tools/bench && GOWORK=off go run . degraded \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(SUMMARY)) $(FLAGS)
 
-growth: ## each command, request, page and listing call at two sizes, in tools/bench/results/growth.md, in 10 minutes (ROWS='kvorum log*')
+growth: ## commands, requests, pages and listing calls at two sizes, in tools/bench/results/growth.md, in 10 minutes (ROWS='kvorum log*')
 	$(if $(ROWS),[ -d bin/bench/packages ] ||) sh tests/conformance/install.sh bin/bench/packages >/dev/null
 	cd tools/bench && GOWORK=off go run . growth --packages $(RESULTS)/packages \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/growth.md) $(FLAGS)
-
-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in tools/bench/results/neighbours.md, in 4 minutes (ROWS='large*')
-	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \
-		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/neighbours.md) $(FLAGS)
-
-kubernetes: ## CPU time, memory and disk under a real control plane, beside etcd, in tools/bench/results/kubernetes.md, in 10 minutes (REPEAT=1)
-	cd tools/bench && GOWORK=off go run . kubernetes --repeat $(REPEAT) $(or $(FLAGS),--markdown $(PAGES)/kubernetes.md)
 
 clients: build ## the Python and TypeScript packages beside their NATS libraries and etcd clients, in 3 minutes; needs etcd
 	sh tests/conformance/bench.sh install bin/bench/clients

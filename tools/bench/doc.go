@@ -6,11 +6,8 @@
 //
 //	go run . --rows 'put/*,get/64' --time 5s --repeat 3
 //
-// "go run . neighbours" measures a quiet client beside misbehaving ones instead; see
-// tools/bench/results/neighbours.md. "go run . degraded" measures slow links, disks and
-// processors; see tools/bench/results/degraded.md. "go run . kubernetes" measures the store
-// of a real control plane; see tools/bench/results/kubernetes.md. "go run . growth" measures
-// each command and request at two sizes; see tools/bench/results/growth.md.
+// "go run . degraded" measures slow links, disks and processors; see tools/bench/results/degraded.md.
+// "go run . growth" measures commands and requests at two sizes; see tools/bench/results/growth.md.
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 // It runs all processes and APIs of docker-compose.yml.
@@ -53,7 +50,7 @@
 //   - stats records latencies and errors, and computes medians.
 //   - chart and page write SVG files and Markdown pages.
 //   - pattern matches the names of rows.
-//   - neighbours, degraded and kubernetes are the commands of those names.
+//   - degraded and growth are the commands of those names.
 //
 // # Profiles and traces
 //

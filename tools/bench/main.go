@@ -12,14 +12,12 @@ import (
 
 	"github.com/kvorum/kvorum/tools/bench/internal/degraded"
 	"github.com/kvorum/kvorum/tools/bench/internal/growth"
-	"github.com/kvorum/kvorum/tools/bench/internal/kubernetes"
-	"github.com/kvorum/kvorum/tools/bench/internal/neighbours"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	commands := map[string]func(context.Context, []string) error{"degraded": degraded.Run, "growth": growth.Run, "kubernetes": kubernetes.Run, "neighbours": neighbours.Run}
+	commands := map[string]func(context.Context, []string) error{"degraded": degraded.Run, "growth": growth.Run}
 	if len(os.Args) > 1 && commands[os.Args[1]] != nil {
 		if err := commands[os.Args[1]](ctx, os.Args[2:]); err != nil && !errors.Is(err, pflag.ErrHelp) {
 			fmt.Fprintln(os.Stderr, "bench:", err)

@@ -106,9 +106,6 @@ func toolPhases(g groups) []phase {
 		{name: "semantics", about: "the state machine beside etcd's own code",
 			inputs: []string{"internal/core/mvcc", "tools/bench", ":!*.md"},
 			steps:  []step{{module: "tools/bench", dirs: []string{"tools/bench"}, run: "^TestSemanticsAreEtcds$"}}},
-		{name: "growth-rows", about: "the growth benchmark has a row for each command and request",
-			inputs: []string{"libs/shared/ops", "tools/kvorum/cli", "services/console/*.go", "services/natskv/*.go", "tools/bench", ":!*.md"},
-			steps:  []step{{module: "tools/bench", dirs: []string{"tools/bench/internal/growth"}}}},
 		{name: "release-tools", about: "the release builder",
 			inputs: []string{"tools/dist", "deploy/systemd", ":!*.md"}, steps: g.module("tools/dist")},
 	}

@@ -15,22 +15,14 @@ import (
 func Build(ctx context.Context, dir string) (bin string, err error) {
 	bin = filepath.Join(dir, "bin")
 	for name, path := range map[string]string{
-		"etcdctl": "go.etcd.io/etcd/etcdctl/v3", "etcdutl": "go.etcd.io/etcd/etcdutl/v3",
+		"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3", "etcdutl": "go.etcd.io/etcd/etcdutl/v3",
 		"nats-server": "github.com/nats-io/nats-server/v2",
 	} {
 		if err := goBuild(ctx, "", "", filepath.Join(bin, name), path); err != nil {
 			return "", err
 		}
 	}
-	if err := BuildEtcd(ctx, bin); err != nil {
-		return "", err
-	}
 	return bin, BuildOurs(ctx, bin)
-}
-
-// BuildEtcd makes etcd's server.
-func BuildEtcd(ctx context.Context, bin string) error {
-	return goBuild(ctx, "", "", filepath.Join(bin, "etcd"), "go.etcd.io/etcd/server/v3")
 }
 
 // BuildOurs makes our programs.

@@ -29,7 +29,6 @@ type Etcd struct {
 	URLs  []string
 	user  string // whom sessions log in as; see users.go
 	nodes int    // 0 for three
-	Quota int    // of the store, in bytes; 0 for 32 GiB
 	relay *relay.Relay
 }
 
@@ -72,7 +71,7 @@ func (e *Etcd) Start(ctx context.Context, dir string) error {
 func (e *Etcd) command(dir, name, peer, url string, members []string, state string) []string {
 	return []string{filepath.Join(e.Bin, "etcd"), "--name", name, "--data-dir", filepath.Join(dir, name),
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", url, "--advertise-client-urls", url,
-		"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state, "--log-level", "error", "--quota-backend-bytes", strconv.Itoa(cmp.Or(e.Quota, 32<<30))}
+		"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state, "--log-level", "error", "--quota-backend-bytes", strconv.Itoa(32 << 30)}
 }
 
 // Ready waits for a linearizable read from each member.

@@ -1,5 +1,5 @@
-// Package growth is the command "bench growth". It measures what each command, request, console page and listing call
-// costs in a small store and in one that is ten times as large. tools/bench/results/growth.md describes the method.
+// Package growth is the command "bench growth". It measures what commands, requests, console pages and listing calls
+// cost in a small store and in one that is ten times as large. tools/bench/results/growth.md describes the method.
 package growth
 
 import (

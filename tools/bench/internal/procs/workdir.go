@@ -6,7 +6,7 @@ import (
 )
 
 // NewWorkDir creates a folder for a run in parent, or in the temporary folder if that is empty. Its path
-// is absolute, because the builds run in other folders, and a kubeconfig's paths are relative to itself.
+// is absolute, because the builds run in other folders.
 func NewWorkDir(parent string) (string, error) {
 	dir, err := os.MkdirTemp(parent, "kvorum-bench")
 	if err != nil {
