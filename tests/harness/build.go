@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -31,9 +32,20 @@ func cached(t testing.TB, name string) (path string, unlock func()) {
 // lock waits for an exclusive lock on a file, which it creates.
 func lock(t testing.TB, path string) (unlock func()) {
 	t.Helper()
-	file := must.In(t).Get(os.Create(path))
-	must.OK(t, syscall.Flock(int(file.Fd()), syscall.LOCK_EX))
+	file := must.In(t).Get(lockedFile(path))
 	return func() { file.Close() }
+}
+
+// lockedFile creates a file, and waits for an exclusive lock on it. Closing the file releases the lock.
+func lockedFile(path string) (*os.File, error) {
+	file, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
 // repositoryRoot also works for tests in another module, such as tests/external, which lacks the programs' dependencies.

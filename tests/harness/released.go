@@ -2,6 +2,7 @@ package harness
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -47,36 +48,63 @@ func HasTodaysFormat(programs string) bool {
 	return IsRelease(programs, len(releases)) && roster.Version == previousClusterVersion
 }
 
-// release returns a folder with the programs of a commit, built once and kept in the user's cache directory. Without the
-// history, as in a shallow clone, the test is skipped.
+// errNoHistory says that a release cannot be built, as in a shallow clone.
+var errNoHistory = errors.New("this is no clone with its whole history")
+
+// BuildPreviousRelease is PreviousRelease for programs that are not tests.
+func BuildPreviousRelease() (programs string, err error) {
+	return buildRelease(releases[len(releases)-1])
+}
+
+// release returns a folder with the programs of a commit. Without the history, the test is skipped.
 func release(t testing.TB, commit string) string {
 	t.Helper()
 	defer setUp(t)()
-	programs, unlock := cached(t, "released-"+commit)
-	defer unlock()
+	programs, err := buildRelease(commit)
+	if errors.Is(err, errNoHistory) {
+		t.Skip(err)
+	}
+	must.OK(t, err)
+	return programs
+}
+
+// buildRelease returns a folder with the programs of a commit, built once and kept in the user's cache directory.
+func buildRelease(commit string) (programs string, err error) {
+	programs = filepath.Join(cacheDir(), "released-"+commit)
+	locked, err := lockedFile(programs + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer locked.Close()
 	if _, err := os.Stat(programs); err == nil {
-		return programs
+		return programs, nil
 	}
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil || exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		t.Skipf("the programs of %s cannot be built: this is no clone with its whole history", commit)
+		return "", fmt.Errorf("the programs of %s cannot be built: %w", commit, errNoHistory)
 	}
-	source := t.TempDir()
+	source, err := os.MkdirTemp("", "kvorum-release")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
 	archive := exec.Command("git", "-C", strings.TrimSpace(string(root)), "archive", commit)
 	unpack := exec.Command("tar", "-x", "-C", source)
-	unpack.Stdin, err = archive.StdoutPipe()
-	must.OK(t, err)
+	if unpack.Stdin, err = archive.StdoutPipe(); err != nil {
+		return "", err
+	}
 	if err := errors.Join(archive.Start(), unpack.Run(), archive.Wait()); err != nil {
-		t.Fatalf("unpacking %s: %v", commit, err)
+		return "", fmt.Errorf("unpacking %s: %w", commit, err)
 	}
 	building := programs + ".new"
 	build := Go("build", "-trimpath", "-ldflags=-s -w", "-o", building+"/",
 		"./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
 	build.Dir = source
-	build.Env = append(build.Env, "CGO_ENABLED=0", "GOFLAGS=") // as "make build" does, which has compiled the dependencies
-	Output(t, build)
-	must.OK(t, os.Rename(building, programs))
-	return programs
+	build.Env = append(build.Env, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=") // as "make build" does, which has compiled the dependencies
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", build, err, out)
+	}
+	return programs, os.Rename(building, programs)
 }
 
 // StartFrom is Start with the programs in a folder, for example of another version.

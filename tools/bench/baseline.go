@@ -5,41 +5,46 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
+	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
 
 // baselineSuffix is appended to the name of a system that runs the programs of --baseline.
 const baselineSuffix = "-baseline"
 
-// baselinePrograms are the programs that the folder of --baseline must contain.
-var baselinePrograms = []string{"kvorum", "kvorum-node", "kvorum-watch", "kvorum-etcd", "kvorum-console"}
+// previousRelease is the value of --baseline that stands for the programs of the newest release.
+const previousRelease = "previous"
 
-// checkBaseline fails if dir, the value of --baseline, lacks a program.
+// checkBaseline fails if dir, the value of --baseline, has no node. A row fails if it runs another program that is missing.
 func checkBaseline(dir string) error {
-	if dir == "" {
+	if dir == "" || dir == previousRelease {
 		return nil
 	}
-	for _, program := range baselinePrograms {
-		if _, err := os.Stat(filepath.Join(dir, program)); err != nil {
-			return fmt.Errorf("--baseline: %w", err)
-		}
+	if _, err := os.Stat(filepath.Join(dir, "kvorum-node")); err != nil {
+		return fmt.Errorf("--baseline: %w", err)
 	}
 	return nil
 }
 
-// linkBaseline creates a folder below dir that can replace --bin. It has links to the baseline's programs,
-// and to the same etcd and nats-server that the other systems use.
+// linkBaseline creates a folder below dir that can replace --bin. It has links to the baseline's programs, and to the
+// same etcd and nats-server that the other systems use. The console is also the same, because it gets no requests.
 func (o options) linkBaseline(dir string) (bin string, err error) {
+	if o.baseline == previousRelease {
+		fmt.Fprintln(os.Stderr, "building the previous release")
+		if o.baseline, err = harness.BuildPreviousRelease(); err != nil {
+			return "", err
+		}
+	}
 	bin = filepath.Join(dir, "baseline")
 	if err := os.Mkdir(bin, 0o700); err != nil {
 		return "", err
 	}
-	for _, program := range slices.Concat(baselinePrograms, []string{"etcd", "nats-server"}) {
-		source := o.bin
-		if slices.Contains(baselinePrograms, program) {
-			source = o.baseline
-		}
+	for program, source := range map[string]string{
+		"kvorum": o.baseline, "kvorum-node": o.baseline, "kvorum-watch": o.baseline, "kvorum-etcd": o.baseline,
+		"kvorum-console": o.bin, "etcd": o.bin, "nats-server": o.bin,
+	} {
 		target, err := filepath.Abs(filepath.Join(source, program))
 		if err != nil {
 			return "", err
@@ -55,45 +60,57 @@ func (o options) linkBaseline(dir string) (bin string, err error) {
 func withBaselines(systems []string) (names []string) {
 	for _, name := range systems {
 		names = append(names, name)
-		s, err := drivers.New(name, "")
-		if err == nil && drivers.OursIn(s) != nil {
+		if isOurs(name) {
 			names = append(names, name+baselineSuffix)
 		}
 	}
 	return names
 }
 
-// baselineGrid divides each result by that of the baseline in the same repeat.
-func baselineGrid(r *report) [][]string {
+// pairedGrid divides the results of each of Kvorum's systems by those of its baseline, etcd and JetStream in the same round.
+// Without several rounds, only the baseline has run side by side with it.
+func pairedGrid(r *report) [][]string {
 	quantities := []panel{
-		{head: "ops/s", of: result.perSecond}, {head: "CPU/op", of: result.cpuPer10k},
+		{head: "ops/s", of: result.perSecond}, {head: "CPU/op", of: result.cpuPer10k}, {head: "syncs/op", of: syncsPerOp}, {head: "bytes/op", of: writtenPerOp},
 		{head: "p50", of: result.p50}, {head: "p99", of: p99}, {head: "longest gap", of: gapMillis}, {head: "peak memory", of: peakMiB},
 	}
-	head := []string{"row", "system"}
+	head := []string{"row", "system", "divided by", "pairs"}
 	for _, q := range quantities {
-		head = append(head, q.head+" : baseline")
+		head = append(head, q.head)
 	}
 	lines := [][]string{head}
 	for _, row := range r.Rows {
-		for _, system := range drivers.Names {
-			current, baseline := r.Results[row][system], r.Results[row][system+baselineSuffix]
-			if len(current) == 0 || len(baseline) == 0 {
-				continue
+		for _, system := range slices.DeleteFunc(slices.Clone(drivers.Names), func(name string) bool { return !isOurs(name) }) {
+			others := []string{system + baselineSuffix}
+			if r.Rounds > 1 {
+				others = append(others, "etcd", "js-always")
 			}
-			line := []string{row, system}
-			for _, q := range quantities {
-				text := ""
-				f, ok := ratio(current, baseline, q.of)
-				if ok {
-					text = f.String()
+			for _, other := range others {
+				ours, theirs := r.Results[row][system], r.Results[row][other]
+				pairs := min(len(ours), len(theirs))
+				if pairs == 0 {
+					continue
 				}
-				line = append(line, text)
+				line := []string{row, system, other, strconv.Itoa(pairs)}
+				for _, q := range quantities {
+					text := ""
+					if f, ok := ratio(ours, theirs, q.of); ok {
+						text = f.String()
+					}
+					line = append(line, text)
+				}
+				lines = append(lines, line)
 			}
-			lines = append(lines, line)
 		}
 	}
 	if len(lines) == 1 {
 		return nil
 	}
 	return lines
+}
+
+// isOurs reports whether a system is one of Kvorum's.
+func isOurs(system string) bool {
+	s, err := drivers.New(system, "")
+	return err == nil && drivers.OursIn(s) != nil
 }

@@ -16,7 +16,7 @@ func TestBaselineReplacesOnlyKvorumsPrograms(t *testing.T) {
 	}
 	bin, err := options{bin: "/new", baseline: "/old"}.linkBaseline(t.TempDir())
 	must.OK(t, err)
-	for program, want := range map[string]string{"kvorum-node": "/old/kvorum-node", "nats-server": "/new/nats-server"} {
+	for program, want := range map[string]string{"kvorum-node": "/old/kvorum-node", "kvorum-console": "/new/kvorum-console", "nats-server": "/new/nats-server"} {
 		target, err := os.Readlink(filepath.Join(bin, program))
 		if err != nil || target != want {
 			t.Errorf("%s links to %q (%v), want %q", program, target, err, want)

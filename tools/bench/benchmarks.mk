@@ -2,17 +2,21 @@
 #
 # ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,
 # FLAGS are more of tools/bench's (go run . --help), for example
-# make bench ROWS=put/64 FLAGS='--profiles ../../bin/bench/profiles' for CPU profiles, or
-# make bench NAME=quick FLAGS='--record recorded.json' after a change that is meant to
-# move the ratios.
+# make bench ROWS=put/64 FLAGS='--profiles ../../bin/bench/profiles' for CPU profiles.
+#
+# The benchmarks with $(PAIRED) keep all clusters running, and alternate ROUNDS short runs of each. They also run the
+# BASELINE: the previous release, a folder with programs, or nothing.
 ROWS   ?=
 REPEAT ?= 3
 FLAGS  ?=
+ROUNDS ?= 15
+BASELINE ?= previous
+PAIRED  = --baseline '$(BASELINE)' --repeat $(REPEAT) --rounds $(ROUNDS) --time 500ms --quiet 1s
 RESULTS := ../../bin/bench
 PAGES   := results
 SUMMARY := ../../docs/benchmarks/README.md
 
-.PHONY: list build performance gateway counter listing watch-rate nats-kv backup large curves latency tail connections memory light zones failover restart degraded growth clients quick
+.PHONY: list build performance gateway counter listing rates uploads nats-kv backup large curves latency tail connections memory light zones failover restart degraded growth clients quick
 
 list:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -20,7 +24,7 @@ list:
 build:
 	@$(MAKE) build
 
-performance backup: REPEAT = 1
+performance backup rates uploads nats-kv connections quick: REPEAT = 1
 performance: ## beside etcd and JetStream, in tools/bench/results/performance.md, in 22 minutes (make bench ROWS='put/*,get/*' REPEAT=3)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --repeat $(REPEAT) --json $(RESULTS)/report.json \
@@ -44,18 +48,21 @@ listing: ## CPU time and memory to list 3,000 keys with and without values of 4 
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows 'listing/*' --systems $(SYSTEMS) --repeat $(REPEAT) --markdown $(RESULTS)/listing.md $(FLAGS)
 
-watch-rate: SYSTEMS = gateway-inside,etcd
-watch-rate: ## put to watcher through etcd's API at 300 and 1,000 puts per second, beside etcd, in 2 minutes (SYSTEMS=nats-kv,etcd)
+rates: SYSTEMS = stock,gateway-inside,etcd
+rates: ## latency of random arrivals at 300 and 1,000 per second, beside etcd and the previous release, in 5 minutes (ROWS='put-rate/*')
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows 'watch-rate/*' --rates 300,1000 --systems $(SYSTEMS) --keys 1000 --aging 0 \
-		--repeat $(REPEAT) --markdown $(RESULTS)/watch-rate.md $(FLAGS)
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),*-rate/*)' --rates 300,1000 --systems $(SYSTEMS) --keys 1000 --aging 0 \
+		$(PAIRED) --markdown $(RESULTS)/rates.md $(FLAGS)
 
-NATS_KV_ROWS := put/64,compare-and-put/64,get/64,get-serializable/64,watch-max/1000
-
-nats-kv: ## the same NATS KeyValue client against Kvorum and JetStream
+uploads: SYSTEMS = gateway-inside,etcd
+uploads: ## puts of 100 kB with etcd's client, beside etcd and the previous release, in 2 minutes
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(NATS_KV_ROWS))' --systems nats-kv,js-always --keys 10000 \
-		--profiles $(RESULTS)/profiles --profile-rows '*/64' --repeat $(REPEAT) --markdown $(RESULTS)/nats-kv.md $(FLAGS)
+	cd tools/bench && GOWORK=off go run . --rows uploads-fairness/24 --systems $(SYSTEMS) $(PAIRED) --time 250ms --markdown $(RESULTS)/uploads.md $(FLAGS)
+
+nats-kv: ## 3 and 64 KeyValue clients, beside JetStream with synced writes and the previous release, in 2 minutes
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),connections-put/*,connections-get-serializable/*)' --connections 3/3,64/64 \
+		--systems nats-kv,js-always --keys 10000 $(PAIRED) --markdown $(RESULTS)/nats-kv.md $(FLAGS)
 
 KEYS ?= 1000000
 
@@ -97,8 +104,8 @@ BENCH_SECTION = mkdir -p bin/bench && cd tools/bench && GOWORK=off go run . --se
 	$(if $(ROWS),--rows '$(ROWS)') --systems $(SYSTEMS) --repeat $(REPEAT) --json $(RESULTS)/$@.json --markdown $(RESULTS)/$@.md
 
 connections: SYSTEMS = stock,gateway-inside,etcd
-connections: ## stock clients with up to 1,000 connections beside etcd and bare NATS, in 13 minutes (FLAGS='--baseline DIR' adds another release)
-	$(BENCH_SECTION) --time 8s $(FLAGS)
+connections: ## 1 to 1,000 stock clients beside etcd, bare NATS and the previous release, in 12 minutes
+	$(BENCH_SECTION) $(PAIRED) $(FLAGS)
 
 memory: SYSTEMS = stock,gateway-inside,etcd
 memory: ## a node's memory and CPU time with a small store, idle and under load, beside etcd, in 6 minutes
@@ -136,6 +143,6 @@ clients: build ## the Python and TypeScript packages beside their NATS libraries
 	sh tests/conformance/bench.sh install bin/bench/clients
 	sh tests/conformance/bench.sh run bin/bench/clients
 
-quick: ## a few rows beside etcd, and their ratios beside the recorded ones
-	cd tools/bench && GOWORK=off go run . --rows put/64,put/256,get/64,range-100/64,watch-max/100 --systems kvorum,etcd \
-		--aging 0 --time 3s --repeat $(REPEAT) --compare recorded.json $(FLAGS)
+quick: ## puts of 1, 3, 12 and 64 stock clients beside the previous release, in a minute (BASELINE=DIR)
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),connections-put/*)' --connections 1/1,3/3,12/12,64/64 --systems stock \
+		--keys 10000 --aging 0 $(PAIRED) --time 350ms $(FLAGS)

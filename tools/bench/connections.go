@@ -30,7 +30,7 @@ func connectionRows(sharings []sharing) (rows []row) {
 	for _, op := range []struct {
 		name string
 		kind drivers.Kind
-	}{{"put", drivers.Put}, {"get", drivers.Get}} {
+	}{{"put", drivers.Put}, {"get", drivers.Get}, {"get-serializable", drivers.GetSerializable}} {
 		for _, c := range sharings {
 			rows = append(rows, row{name: fmt.Sprintf("connections-%s/%v", op.name, c), needs: op.kind,
 				run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {

@@ -37,7 +37,7 @@ func TestConnectionRowsHaveTheirCallersAndConnections(t *testing.T) {
 
 func TestConnectionRowsAreComparedWithEtcdNATSAndTheBaseline(t *testing.T) {
 	const row = "connections-put/64/64"
-	r := &report{Rows: []string{row}, Systems: []string{"stock", "etcd"}}
+	r := &report{Rows: []string{row}, Systems: []string{"stock", "etcd"}, Rounds: 2}
 	for system, ops := range map[string]int64{"stock": 300, "stock" + baselineSuffix: 400, "etcd": 100} {
 		r.add(row, system, opsIn(ops)[0])
 	}
@@ -47,7 +47,7 @@ func TestConnectionRowsAreComparedWithEtcdNATSAndTheBaseline(t *testing.T) {
 	text := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
 		"3.00 0.33 60% " + row + " stock-baseline 400",
-		": baseline " + row + " stock 0.75 1.33",
+		"peak memory " + row + " stock stock-baseline 1 0.75 1.33 " + row + " stock etcd 1 3.00 0.33",
 		"stock NATS client: put, 64 callers on 64 connections >= 2.50 3.00 x etcd yes",
 	} {
 		if !strings.Contains(text, want) {

@@ -21,10 +21,9 @@
 // The system nats-kv is Kvorum with --nats-kv, driven by the same KeyValue client as
 // JetStream. Its compare-and-put is Update, and its get is linearizable.
 //
-// With --baseline DIR, each of Kvorum's systems also runs with the programs in DIR,
-// such as those of an earlier release, under the name SYSTEM-baseline. A table shows
-// the ratios between the two. The clients are those of this source tree in both. Both
-// clusters run side by side, and take turns with each row, --rounds times.
+// With --baseline DIR, each of Kvorum's systems also runs with the programs in DIR, under
+// the name SYSTEM-baseline. --baseline previous builds the newest release for that. The
+// clients are those of this source tree in both.
 //
 // The command is a module of its own because of its dependencies: etcd's server
 // (go.etcd.io/etcd/server/v3) and nats-server, which it builds and starts
@@ -64,11 +63,13 @@
 //
 // # How it measures
 //
-// The systems run one after the other, never at the same time, as often as
-// --repeat says, and each repeat begins with another system. Rows with a new
-// cluster come last, and the systems take turns with each of them. Figures are
-// medians over the repeats, with low-high beside them. A ratio is the median of
-// the ratios within each repeat. Every measurement starts with a warm-up of a
+// One system is measured at a time, as often as --repeat says, and each repeat has new
+// clusters and begins with another system. Rows with a new cluster come last. With several
+// --rounds, the clusters of all systems keep running, and take turns with each row that often.
+// A turn begins when the previous cluster has finished its background work. Figures are
+// medians over all runs, with low-high beside them. A ratio is the median of the ratios
+// within each round, with its 95% confidence interval; up to eight runs, that is their
+// range. Every measurement starts with a warm-up of a
 // fifth of its time, which does not count. An operation counts if it ends
 // within the time.
 //
@@ -80,7 +81,8 @@
 // also runs the load, it determines throughput, and is the steadier figure.
 // Driver CPU/10k is the same for this program, most of it in the client
 // library. Switches/op is how often the servers' threads went to sleep or made place
-// for others: what a request costs by waking those on its way.
+// for others: what a request costs by waking those on its way. Syncs/op counts the syncs
+// of all nodes' Raft logs, so it is 3 for puts that share none. JetStream does not report them.
 //
 // The clients share an eighth as many connections, which are spread over the
 // servers in turn. A single client is connected to the leader. The size of
@@ -104,7 +106,7 @@
 //   - listing/values: a new cluster gets 3,000 keys with values of 4 kB, and one client at the leader lists them
 //     in a loop. etcd's client asks as Kubernetes does when it fills its cache, and the system stock reads
 //     the pages of kv.list in JSON. listing/keys is the same without the values.
-//   - connections-put, connections-get, each /CALLERS/CONNECTIONS: the same loops
+//   - connections-put, -get, -get-serializable, each /CALLERS/CONNECTIONS: the same loops
 //     with the numbers of connections that --connections gives. limit-connections
 //     is request/reply on bare NATS with the same connections, spread over three
 //     servers, and with the responder at one of them.
@@ -135,7 +137,7 @@
 //     the put to the delivery. Every delivery is counted: a late one came after
 //     the last put was acknowledged, a lost one not at all, a repeated one
 //     twice.
-//   - watch-rate/RATE: the same as latency-watch with clients at all servers, but without the relay.
+//   - put-rate, get-rate, watch-rate, each /RATE: the same as the latency rows with clients at all servers, but without the relay.
 //   - watch-create/N: the time until N watchers are in place, created one after
 //     the other on each connection, and on 100 connections at a time. Then one
 //     put must reach all of them.

@@ -11,9 +11,8 @@ func figureIn(list []result, of func(result) float64) stats.Figure {
 	return stats.FigureOf(values)
 }
 
-// ratio compares two systems repeat by repeat, which takes out what the whole
-// machine does more slowly in one of them. ok is false where there is nothing to
-// compare.
+// ratio compares two systems run by run, which takes out the changes in the whole machine's speed. It returns the median
+// with its confidence interval. ok is false where there is nothing to compare.
 func ratio(a, b []result, of func(result) float64) (f stats.Figure, ok bool) {
 	var values []float64
 	for i := range min(len(a), len(b)) {
@@ -24,5 +23,5 @@ func ratio(a, b []result, of func(result) float64) (f stats.Figure, ok bool) {
 	if len(values) == 0 {
 		return stats.Figure{}, false
 	}
-	return stats.FigureOf(values), true
+	return stats.MedianOf(values), true
 }

@@ -87,6 +87,7 @@ func nodeMemory(r result) float64    { return float64(r.NodeAnonymous) / mega }
 func nodeResident(r result) float64  { return float64(r.NodeResident) / mega }
 func writtenPerOp(r result) float64  { return over(float64(r.Written), float64(r.Ops)) }
 func switchesPerOp(r result) float64 { return over(float64(r.Switches), float64(r.Ops)) }
+func syncsPerOp(r result) float64    { return r.SyncsPerOp }
 func seconds(r result) float64       { return r.Elapsed.Seconds() }
 
 // of reads a part of the result that only some rows have.
@@ -156,13 +157,15 @@ func tables() (all []table) {
 	for _, c := range curves {
 		all = append(all, table{c.title, c.grid, c.file()})
 	}
-	return append(all, table{title: "Ratios to the baseline", grid: baselineGrid})
+	return append(all, table{title: "Ratios of paired runs: the median, and its 95% confidence interval", grid: pairedGrid})
 }
 
 // groups are the tables with a line for each row and system.
 func groups() []tableOf {
 	watchCounts := []column{median("late", late), median("lost", lost), median("repeated", repeated), median("errors", errorsOf)}
-	operations := []column{median("switches/op", switchesPerOp), median("bytes written/op", writtenPerOp), median("MB anonymous, node", nodeMemory), median("errors", errorsOf)}
+	operations := []column{
+		taken("syncs/op", syncsPerOp), median("switches/op", switchesPerOp), median("bytes written/op", writtenPerOp), median("MB anonymous, node", nodeMemory), median("errors", errorsOf),
+	}
 	return []tableOf{
 		{"The machine's limits", []string{"limit-"}, throughput},
 		{"Sustained load", []string{"sustained-"}, slices.Concat(throughput, operations, ratios)},
@@ -189,8 +192,8 @@ func groups() []tableOf {
 		{"Watches: put to delivery", []string{"watch-latency/"}, slices.Concat([]column{
 			spread("p50 ms", result.p50), median("p99 ms", p99), median("p99.9 ms", p999), times("p50 : etcd", result.p50),
 		}, watchCounts)},
-		{"Watches: put to watcher, with random arrivals", []string{"watch-rate/"}, []column{
-			spread("p50 ms", result.p50), times("p50 : etcd", result.p50), median("p99 ms", p99),
+		{"Random arrivals at fixed rates", []string{"put-rate/", "get-rate/", "watch-rate/"}, []column{
+			spread("p50 ms", result.p50), times("p50 : etcd", result.p50), median("p99 ms", p99), taken("syncs/op", syncsPerOp),
 			spread("CPU % of a core", result.cpuPercent), times("CPU : etcd", result.cpuPercent), median("errors", errorsOf),
 		}},
 		{"Watches: creation", []string{"watch-create/"}, []column{

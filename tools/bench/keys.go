@@ -52,7 +52,7 @@ func keysRow(keys int) row {
 		r.Usage = now
 		l := &loaded{DiskBytes: procs.DiskBytes(b.home), Nodes: map[string]memory{}}
 		for _, p := range s.Servers().Procs {
-			_, _, resident, anonymous := p.Usage()
+			resident, anonymous := p.Memory()
 			l.Nodes[p.Name] = memory{resident, anonymous}
 		}
 		r.Load = l

@@ -46,6 +46,13 @@ func (c latencyCase) name() string {
 	return fmt.Sprintf("latency-%s/%gms/%s/%s", c.op, c.roundTrip.Seconds()*1000, c.placeName(), c.rateName())
 }
 
+func (c latencyCase) needs() drivers.Kind {
+	if c.op == "watch" {
+		return drivers.Watching
+	}
+	return drivers.Put
+}
+
 func (c latencyCase) placeName() string {
 	if c.to == drivers.AtLeader {
 		return "leader"
@@ -64,11 +71,7 @@ func (c latencyCase) rateName() string {
 // round trip, because rows with the same one share a cluster.
 func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 	add := func(name string, c latencyCase, factor int) {
-		needs := drivers.Put
-		if c.op == "watch" {
-			needs = drivers.Watching
-		}
-		rows = append(rows, row{name: name, needs: needs, relayed: true, roundTrip: c.roundTrip, long: factor > 1,
+		rows = append(rows, row{name: name, needs: c.needs(), relayed: true, roundTrip: c.roundTrip, long: factor > 1,
 			run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 				return b.latency(ctx, s, c, name, time.Duration(factor)*b.time)
 			}})
@@ -92,13 +95,15 @@ func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 	return rows
 }
 
-// watchRateRows returns the rows that measure the time from a put to its watcher without a relay between the servers.
-func watchRateRows(rates []int) (rows []row) {
-	for _, rate := range rates {
-		name := fmt.Sprintf("watch-rate/%d", rate)
-		rows = append(rows, row{name: name, needs: drivers.Watching, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
-			return b.latency(ctx, s, latencyCase{op: "watch", to: drivers.Everywhere, rate: rate}, name, b.time)
-		}})
+// rateRows returns the rows that measure latency at fixed rates without a relay between the servers.
+func rateRows(rates []int) (rows []row) {
+	for _, op := range latencyOps {
+		for _, rate := range rates {
+			name, c := fmt.Sprintf("%s-rate/%d", op, rate), latencyCase{op: op, to: drivers.Everywhere, rate: rate}
+			rows = append(rows, row{name: name, needs: c.needs(), run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+				return b.latency(ctx, s, c, name, b.time)
+			}})
+		}
 	}
 	return rows
 }
@@ -126,7 +131,8 @@ func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, na
 	if c.op == "watch" && s.Name() == drivers.Zoned {
 		wait.Sleep(ctx, drivers.HandoverTime)
 	}
-	load, err := startOpenLoop(ctx, c.rate, do)
+	syncsPer := countSyncs(ctx, s.Servers())
+	load, err := startOpenLoop(ctx, c.rate, b.round, do)
 	if err != nil {
 		return r, err
 	}
@@ -141,7 +147,7 @@ func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, na
 	for _, s := range timings {
 		all.Record(s.length())
 	}
-	r.Ops, r.Latency = all.TotalCount(), all.Summary()
+	r.Ops, r.Latency, r.SyncsPerOp = all.TotalCount(), all.Summary(), syncsPer(len(load.timings))
 	r.Errors, r.ErrorTexts = load.errs.Take()
 	if c.roundTrip > 0 {
 		err = b.relay.CheckBypass(s.Servers().Pids()...)
@@ -205,7 +211,7 @@ type openLoop struct {
 
 // startOpenLoop starts requests at the given mean rate per second. With a rate of 0, each request starts a random
 // pause after the previous one has ended.
-func startOpenLoop(ctx context.Context, rate int, do request) (*openLoop, error) {
+func startOpenLoop(ctx context.Context, rate, round int, do request) (*openLoop, error) {
 	timer, err := newPreciseTimer()
 	if err != nil {
 		return nil, err
@@ -221,7 +227,7 @@ func startOpenLoop(ctx context.Context, rate int, do request) (*openLoop, error)
 		l.record(span{due, done})
 		<-slots
 	}
-	arrivals := rand.New(rand.NewPCG(1, uint64(rate))) // the same for all systems
+	arrivals := rand.New(rand.NewPCG(uint64(round+1), uint64(rate))) // the same for all systems in a round
 	pause := func(rate int) time.Duration {
 		return time.Duration(arrivals.ExpFloat64() * float64(time.Second) / float64(rate))
 	}

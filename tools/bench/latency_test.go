@@ -17,7 +17,7 @@ import (
 func TestOpenLoopCountsFromTheDueTime(t *testing.T) {
 	var sent atomic.Int64
 	resume, window := make(chan struct{}), span{from: time.Now()}
-	l, err := startOpenLoop(t.Context(), 100_000, func(context.Context, int) (time.Time, error) {
+	l, err := startOpenLoop(t.Context(), 100_000, 0, func(context.Context, int) (time.Time, error) {
 		sent.Add(1)
 		<-resume
 		return time.Now(), errors.New("failed")

@@ -19,6 +19,7 @@ import (
 type bench struct {
 	home   string // the folder of the system that runs
 	time   time.Duration
+	round  int           // of the measurement, from 0
 	quiet  time.Duration // after a fill
 	keys   int           // how many keys the load writes and reads
 	value  []byte
@@ -61,18 +62,35 @@ type measure struct {
 }
 
 func measureFrom(servers *procs.Group) measure {
-	return measure{servers, servers.Usage(), procs.DriverCPU(), time.Now()}
+	before := servers.Usage()
+	before.CPUSeconds, before.Written = servers.CPU(), servers.Written() // again, because reading the rest takes milliseconds
+	return measure{servers, before, procs.DriverCPU(), time.Now()}
 }
 
 func (m measure) result() result {
 	return result{Elapsed: time.Since(m.began), DriverCPU: procs.DriverCPU() - m.driver, Usage: m.servers.Usage().Since(m.before)}
 }
 
+// countSyncs returns a function that divides the servers' syncs since now by a number of operations. That gives 0 if a server
+// does not answer.
+func countSyncs(ctx context.Context, servers *procs.Group) func(operations int) float64 {
+	before, errBefore := servers.Syncs(ctx)
+	return func(operations int) float64 {
+		after, err := servers.Syncs(ctx)
+		if errBefore != nil || err != nil {
+			return 0
+		}
+		return over(float64(after-before), float64(operations))
+	}
+}
+
 // closedLoop has clients do one operation after the other, and counts those that
 // end in the window. It fails if more than one in a hundred does.
 func (b *bench) closedLoop(ctx context.Context, servers *procs.Group, clients int, do func(ctx context.Context, client, i int) error) (result, error) {
+	syncsPer := countSyncs(ctx, servers)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var sent atomic.Int64
 	var counting atomic.Bool
 	var errs stats.Tally
 	all := stats.NewLatencies()
@@ -82,6 +100,7 @@ func (b *bench) closedLoop(ctx context.Context, servers *procs.Group, clients in
 		wg.Go(func() {
 			mine := stats.NewLatencies()
 			for i := 0; ctx.Err() == nil; i++ {
+				sent.Add(1)
 				began := time.Now()
 				err := do(ctx, c, i)
 				switch {
@@ -101,7 +120,7 @@ func (b *bench) closedLoop(ctx context.Context, servers *procs.Group, clients in
 	r := b.window(ctx, servers, b.time, func() { counting.Store(true) }, func() { counting.Store(false) })
 	cancel()
 	wg.Wait()
-	r.Ops, r.Latency = all.TotalCount(), all.Summary()
+	r.Ops, r.Latency, r.SyncsPerOp = all.TotalCount(), all.Summary(), syncsPer(int(sent.Load()))
 	first := errs.First
 	r.Errors, r.ErrorTexts = errs.Take()
 	if r.Errors*100 > r.Ops {

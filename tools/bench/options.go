@@ -32,7 +32,6 @@ type options struct {
 	goals                   string
 	section, summary        string
 	curves                  map[string]*[]int // their values, by name
-	compare, record         string
 	profiles                string
 	profileRows             []string
 	rowTimeout, loadTimeout time.Duration
@@ -72,14 +71,14 @@ func flags(args []string) (o options, err error) {
 	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure, as patterns: 'put/*', get/64, 'watch-*', '*'; a usual choice if empty")
 	f.StringSliceVar(&o.systems, "systems", drivers.Names, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client, kvorum-zones with a fan-out per zone")
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
-	sharings := f.StringSlice("connections", []string{"64/8", "64/64", "1000/1000"}, "CALLERS/CONNECTIONS of the connections rows")
+	sharings := f.StringSlice("connections", []string{"1/1", "3/3", "12/12", "64/8", "64/64", "1000/1000"}, "CALLERS/CONNECTIONS of the connections rows")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
-	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency and watch-rate rows")
+	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency and OP-rate rows")
 	f.DurationSliceVar(&o.roundTrips, "round-trips", []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 30 * time.Millisecond}, "round trips between servers in the latency rows")
 	f.StringVar(&o.traces, "traces", "", "folder for execution traces of our nodes in the latency rows, for go tool trace; tracing slows them down")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
 	f.IntVar(&o.repeat, "repeat", 3, "repeats of everything, systems in turn")
-	f.IntVar(&o.rounds, "rounds", 1, "measurements of each row in a repeat, in which a system and its baseline alternate")
+	f.IntVar(&o.rounds, "rounds", 1, "measurements of each row in a repeat; with several, all clusters run side by side and take turns")
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
 	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end before anything is measured")
 	f.IntVar(&o.keys, "keys", 100_000, "keys that the loops write and read")
@@ -93,7 +92,7 @@ func flags(args []string) (o options, err error) {
 	f.DurationVar(&o.loadTimeout, "load-timeout", 20*time.Minute, "bound for the keys row")
 	f.StringVar(&o.dir, "dir", "", "folder for the data; a temporary one if empty")
 	f.StringVar(&o.bin, "bin", "", "folder with the servers' programs; built if empty")
-	f.StringVar(&o.baseline, "baseline", "", "folder with another version of Kvorum's programs, which is measured too, as SYSTEM"+baselineSuffix)
+	f.StringVar(&o.baseline, "baseline", "", "folder with another version of Kvorum's programs, or "+previousRelease+" for the newest release; it is measured too, as SYSTEM"+baselineSuffix)
 	f.StringVar(&o.json, "json", "", "file for all measurements as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "page to write the report into; what is written above it by hand stays")
 	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals")
@@ -106,8 +105,6 @@ func flags(args []string) (o options, err error) {
 	}
 	f.StringVar(&o.from, "from", "", "measure nothing and show the measurements of this JSON file")
 	f.StringVar(&o.with, "with", "", "JSON file of an earlier run, whose other rows are shown beside those of this one")
-	f.StringVar(&o.record, "record", "", "file for the ratios to etcd of this run")
-	f.StringVar(&o.compare, "compare", "", "file with recorded ratios to print beside those of this run")
 	f.StringVar(&o.profiles, "profiles", "", "folder for CPU profiles of our processes, for go tool pprof, from another run of the row that does not count")
 	f.StringSliceVar(&o.profileRows, "profile-rows", []string{"*"}, "rows to profile, of those that are measured")
 	if err := f.Parse(args); err != nil {

@@ -44,7 +44,7 @@ func (r *report) print(w io.Writer) {
 func (r *report) head() []string {
 	return append([]string{
 		"Machine: " + r.Machine,
-		fmt.Sprintf("Date: %s UTC, %d repeats in %v", r.Date.UTC().Format("2006-01-02 15:04"), r.repeats(), r.Took.Round(time.Second)),
+		fmt.Sprintf("Date: %s UTC, %d runs in %v", r.Date.UTC().Format("2006-01-02 15:04"), r.repeats(), r.Took.Round(time.Second)),
 		"Command: `" + r.Command + "`",
 		"Versions: " + strings.Join(r.Versions, ", "),
 	}, r.Others...)

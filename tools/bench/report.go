@@ -17,9 +17,10 @@ type report struct {
 	Machine  string        `json:"machine"`
 	Versions []string      `json:"versions"`
 	Systems  []string      `json:"systems"`
+	Rounds   int           `json:"rounds"`
 	// Rows are the names of all rows that were asked for, in order.
 	Rows []string `json:"rows"`
-	// Results are by row and system, one for each repeat.
+	// Results are by row and system, one for each round of each repeat.
 	Results map[string]map[string][]result `json:"results"`
 	// Others say which runs the rows of earlier reports are from.
 	Others []string `json:"others,omitempty"`

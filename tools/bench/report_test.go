@@ -166,7 +166,7 @@ func TestMarkdown(t *testing.T) {
 	}
 	first := save()
 	for _, want := range []string{
-		"# Performance\n", "- Machine: 2 x CPU\n", "- Command: `bench --rows x`\n", "- Date: 2026-11-23 10:00 UTC, 2 repeats in 1m0s", "etcd 3.7.3",
+		"# Performance\n", "- Machine: 2 x CPU\n", "- Command: `bench --rows x`\n", "- Date: 2026-11-23 10:00 UTC, 2 runs in 1m0s", "etcd 3.7.3",
 		"| goal | wanted |", "| put/64 | kvorum | 30000 |", "## Failed rows\n\n```\netcd range-100/64",
 	} {
 		if !strings.Contains(first, want) {
@@ -205,46 +205,6 @@ func TestGoalsOnTheirOwnPage(t *testing.T) {
 			if got, want := strings.Contains(string(page), "\n## "+title+"\n"), path == home; got != want {
 				t.Errorf("%s has %q: %v, want %v", filepath.Base(path), title, got, want)
 			}
-		}
-	}
-}
-
-func TestRecord(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "recorded.json")
-	now := sample()
-	var w strings.Builder
-	if err := compare(&w, path, now); err != nil || !strings.Contains(w.String(), "Nothing to compare with") {
-		t.Fatalf("%v: %s", err, w.String())
-	}
-	if err := record(path, now); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		now.Results["put/64"]["kvorum"] = opsIn(20_000, 20_000)
-	}
-	w.Reset()
-	if err := compare(&w, path, now); err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(w.String(), "2026-11-23") || !strings.Contains(w.String(), "-33%, beyond the spread") {
-		t.Errorf("compared: %s", w.String())
-	}
-	if err := record(path, &report{}); err == nil {
-		t.Error("nothing was recorded without an error")
-	}
-}
-
-func TestDifference(t *testing.T) {
-	for _, x := range []struct {
-		was, now stats.Figure
-		want     string
-	}{
-		{stats.Figure{Median: 2, Low: 1.9, High: 2.1}, stats.Figure{Median: 2.05, Low: 2, High: 2.2}, "+2%"},
-		{stats.Figure{Median: 2, Low: 1.9, High: 2.1}, stats.Figure{Median: 1, Low: 0.9, High: 1.1}, "-50%, beyond the spread"},
-		{stats.Figure{Median: 2, Low: 1.9, High: 2.1}, stats.Figure{Median: 3, Low: 2.9, High: 3.1}, "+50%, beyond the spread"},
-	} {
-		if got := difference(x.was, x.now); got != x.want {
-			t.Errorf("%v to %v: %s, not %s", x.was, x.now, got, x.want)
 		}
 	}
 }

@@ -16,7 +16,9 @@ type result struct {
 	stats.Latency
 	// usage is the servers': CPU and bytes of the measurement, memory at its end.
 	procs.Usage
-	DriverCPU  float64          `json:"driverCpuSeconds"`
+	DriverCPU float64 `json:"driverCpuSeconds"`
+	// SyncsPerOp is how often all nodes together have synced their logs for each operation of a loop, including the warm-up.
+	SyncsPerOp float64          `json:"syncsPerOperation,omitempty"`
 	ErrorTexts map[string]int64 `json:"errorTexts,omitempty"`
 	Watch      *watched         `json:"watch,omitempty"`
 	Failover   *failedOver      `json:"failover,omitempty"`

@@ -19,6 +19,8 @@ type row struct {
 	needs drivers.Kind
 	// fresh: it has an empty cluster of its own.
 	fresh bool
+	// reusable: all rounds of a fresh row share that cluster.
+	reusable bool
 	// relayed: it shares a cluster whose servers reach each other through a relay.
 	relayed bool
 	// roundTrip is the relay's delay between zones. It is the same for the whole life of a cluster, because
@@ -41,7 +43,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, counterRows(o.clients)...)
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
-	rows = append(rows, watchRateRows(o.rates)...)
+	rows = append(rows, rateRows(o.rates)...)
 	rows = append(rows, sustainedRows()...)
 	rows = append(rows, lightRow())
 	rows = append(rows, memoryRow())

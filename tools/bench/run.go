@@ -50,12 +50,6 @@ func run(ctx context.Context, o options) error {
 	if o.summary != "" {
 		err = errors.Join(err, rep.saveSection(o.summary, sectionNamed(o.section)))
 	}
-	if o.compare != "" {
-		err = errors.Join(err, compare(os.Stdout, o.compare, rep))
-	}
-	if o.record != "" && err == nil {
-		err = record(o.record, rep)
-	}
 	if err == nil && len(rep.Failed) > 0 {
 		err = fmt.Errorf("%d rows failed", len(rep.Failed))
 	}
@@ -76,7 +70,7 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 			return nil, err
 		}
 	}
-	rep := &report{Date: time.Now(), Command: "bench " + strings.Join(os.Args[1:], " "), Machine: procs.Machine(), Systems: o.systems}
+	rep := &report{Date: time.Now(), Command: "bench " + strings.Join(os.Args[1:], " "), Machine: procs.Machine(), Systems: o.systems, Rounds: o.rounds}
 	if rep.Versions, err = drivers.Versions(ctx, o.bin); err != nil {
 		return nil, err
 	}
@@ -94,6 +88,10 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 	rep.Rows = slices.DeleteFunc(o.names(), func(name string) bool {
 		return !slices.ContainsFunc(slices.Concat(o.systems, []string{limitSystem}), func(s string) bool { return o.wanted(name, s, 0) })
 	})
+	together := 1 // systems whose clusters run side by side; the idle ones take a little CPU time
+	if o.rounds > 1 {
+		together = len(o.systems)
+	}
 	var longest time.Duration
 	for n := range o.repeat {
 		began := time.Now()
@@ -104,8 +102,8 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 		fmt.Fprintf(os.Stderr, "repeat %d of %d\n", n+1, o.repeat)
 		measureLimits(ctx, o, dir, n, rep)
 		for _, rows := range turns(rowsOf(o)) {
-			for _, name := range drivers.Rotate(o.systems, n) {
-				runners, err := runnersOf(name, baselineBin, runner{options: o, report: rep, dir: dir, turn: n})
+			for systems := range slices.Chunk(drivers.Rotate(o.systems, n), together) {
+				runners, err := runnersOf(systems, baselineBin, runner{options: o, report: rep, dir: dir, turn: n})
 				if err != nil {
 					return rep, err
 				}
@@ -121,18 +119,22 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 	return rep, ctx.Err()
 }
 
-// runnersOf returns a copy of the template for a system, and another for its baseline if it has one.
-func runnersOf(system, baselineBin string, template runner) (runners []*runner, err error) {
-	current, baseline := template, template
-	if current.system, err = drivers.New(system, template.bin); err != nil {
-		return nil, err
+// runnersOf returns a copy of the template for each system, and another for its baseline if it has one.
+func runnersOf(systems []string, baselineBin string, template runner) (runners []*runner, err error) {
+	if baselineBin != "" {
+		systems = withBaselines(systems)
 	}
-	if baselineBin == "" || drivers.OursIn(current.system) == nil {
-		return []*runner{&current}, nil
+	for _, name := range systems {
+		r, bin := template, template.bin
+		if name, r.isBaseline = strings.CutSuffix(name, baselineSuffix); r.isBaseline {
+			bin = baselineBin
+		}
+		if r.system, err = drivers.New(name, bin); err != nil {
+			return nil, err
+		}
+		runners = append(runners, &r)
 	}
-	baseline.isBaseline = true
-	baseline.system, err = drivers.New(system, baselineBin)
-	return []*runner{&current, &baseline}, err
+	return runners, nil
 }
 
 // turns are the rows that a system runs until it is another one's turn: those that
@@ -165,7 +167,7 @@ func measureLimits(ctx context.Context, o options, dir string, repeat int, rep *
 		rep.fail(rows[0].name, limitSystem, err)
 		return
 	}
-	for _, x := range rows {
+	for _, x := range slices.Repeat(rows, o.rounds) {
 		fmt.Fprintln(os.Stderr, x.name)
 		res, err := x.run(ctx, l)
 		switch {

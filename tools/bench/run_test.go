@@ -110,6 +110,17 @@ func TestSystemAndBaselineAlternateOnTheSameClusters(t *testing.T) {
 	})
 }
 
+func TestRoundsShareAFreshClusterIfTheRowAllowsIt(t *testing.T) {
+	for reusable, starts := range map[bool]int{true: 1, false: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			x := row{name: "put/64", fresh: true, reusable: reusable, run: func(context.Context, *bench, drivers.System) (result, error) { return result{}, nil }}
+			o, f := must.In(t).Get(flags([]string{"--rows", x.name, "--rounds", "3"})), &fake{}
+			alternate(t.Context(), []row{x, x}, o.rounds, &runner{options: o, report: &report{}, system: f, dir: t.TempDir()})
+			must.Equal(t, f.starts, 2*starts)
+		})
+	}
+}
+
 // TestFailedRow: it is told, and the rows after it have a new cluster.
 func TestFailedRow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,9 @@ import (
 	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 )
 
+// idleShare is more of a core than an idle cluster takes.
+const idleShare = 0.3
+
 // runner runs the rows of one repeat on one system.
 type runner struct {
 	options
@@ -67,14 +70,17 @@ func (r *runner) runs(x row) bool {
 
 // measure runs a row once, and reports its result or its failure.
 func (r *runner) measure(ctx context.Context, x row, round int) {
-	if err := r.prepare(ctx, x); err != nil {
+	if err := r.prepare(ctx, x, round); err != nil {
 		if ctx.Err() == nil {
 			r.report.fail(x.name, r.name(), fmt.Errorf("starting: %w", err))
 		}
 		r.cannotStart = true
 		return
 	}
-	fmt.Fprintln(os.Stderr, r.name(), x.name)
+	if round == 0 {
+		fmt.Fprintln(os.Stderr, r.name(), x.name)
+	}
+	r.round = round
 	res, err := r.one(ctx, x)
 	if ctx.Err() != nil {
 		return
@@ -87,14 +93,16 @@ func (r *runner) measure(ctx context.Context, x row, round int) {
 			r.profileOf(ctx, x)
 		}
 	}
-	if err != nil || x.fresh {
-		r.end() // the next row has a new cluster
+	if err != nil || x.fresh && (!x.reusable || round == r.rounds-1) {
+		r.end() // the next measurement has a new cluster
+		return
 	}
+	r.system.Servers().Settle(ctx, idleShare, r.bench.quiet) // its background work must not slow down the next system
 }
 
 // prepare has a cluster run that the row can use.
-func (r *runner) prepare(ctx context.Context, x row) (err error) {
-	if r.running && !x.fresh && x.relayed == (r.relay != nil) && x.roundTrip == r.roundTrip {
+func (r *runner) prepare(ctx context.Context, x row, round int) (err error) {
+	if r.running && (!x.fresh || round > 0) && x.relayed == (r.relay != nil) && x.roundTrip == r.roundTrip {
 		return nil
 	}
 	r.end()

@@ -120,7 +120,7 @@ func memoryOf(groups ...*procs.Group) map[*procs.Proc]int64 {
 	all := map[*procs.Proc]int64{}
 	for _, g := range groups {
 		for _, p := range g.Procs {
-			_, _, _, all[p] = p.Usage()
+			_, all[p] = p.Memory()
 		}
 	}
 	return all

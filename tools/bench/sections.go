@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"image/color"
 	"strconv"
+	"strings"
 
 	"github.com/kvorum/kvorum/tools/bench/internal/chart"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
@@ -13,8 +14,8 @@ import (
 // sections are the generated parts of the summary. The rows with 8 connections are not shown there, but have goals.
 var sections = []section{
 	{name: "connections", timed: true, build: connectionsSection, rows: []usualRows{
-		{rows: "*connections*/64/64 *connections*/1000/1000"},
-		{rows: "*connections*/64/8", systems: []string{limitSystem, "stock", "etcd"}},
+		{rows: ownConnectionRows()},
+		{rows: "connections-???/64/8 limit-connections/64/8", systems: []string{limitSystem, "stock", "etcd"}},
 	}},
 	{name: "memory", timed: true, build: memorySection, rows: []usualRows{{rows: "memory"}}},
 	{name: "light", timed: true, build: lightSection, rows: []usualRows{{rows: "light"}}},
@@ -40,25 +41,41 @@ func (s shownSystem) bar(f stats.Figure) chart.Bar {
 	return chart.Bar{Name: s.name, Color: s.color, Value: f.Median, Label: rounded(f.Median)}
 }
 
+// shownClients are the numbers of clients in the section connections.
+var shownClients = []int{1, 3, 12, 64, 1000}
+
+// ownConnectionRows returns the patterns of the puts, the gets and the limit for each of shownClients.
+func ownConnectionRows() string {
+	var rows strings.Builder
+	for _, n := range shownClients {
+		fmt.Fprintf(&rows, "connections-???/%[1]v limit-connections/%[1]v ", sharing{n, n})
+	}
+	return rows.String()
+}
+
 // connectionsSection shows the throughput of clients that each have their own connection.
 func connectionsSection(f *figures) (chart.Bars, [][]string) {
 	ours := []shownSystem{shownStock, shownGateway}
 	bare := shownSystem{limitSystem, "bare NATS (the limit)", chart.Gray}
 	bars := chart.Bars{Title: "Throughput with one connection per client", Subtitle: "Operations per second; higher is better"}
-	grid := [][]string{{"operations per second", ours[0].name, ours[1].name, shownEtcd.name, bare.name}}
+	grid := [][]string{{"operations per second", ours[0].name, ours[1].name, "previous release, nats.go", shownEtcd.name, bare.name}}
 	for _, op := range []string{"put", "get"} {
-		for _, clients := range []int{64, 1000} {
+		for _, clients := range shownClients {
 			c := sharing{clients, clients}
 			row := fmt.Sprintf("connections-%s/%v", op, c)
 			etcd := f.of(row, shownEtcd.system, result.perSecond)
 			limit := f.of("limit-connections/"+c.String(), bare.system, result.perSecond)
 			group := chart.Group{Title: fmt.Sprintf("%ss, %s clients", op, count(clients))}
+			if clients == 1 {
+				group.Title = op + "s, 1 client"
+			}
 			line := []string{group.Title}
 			for _, s := range ours {
-				rate := f.of(row, s.system, result.perSecond)
-				group.Bars = append(group.Bars, s.bar(rate))
-				times, _ := ratio(f.report.Results[row][s.system], f.report.Results[row][shownEtcd.system], result.perSecond)
-				line = append(line, fmt.Sprintf("%s (%.1f–%.1f×)", rounded(rate.Median), times.Low, times.High))
+				group.Bars = append(group.Bars, s.bar(f.of(row, s.system, result.perSecond)))
+			}
+			for _, system := range []string{ours[0].system, ours[1].system, shownStock.system + baselineSuffix} {
+				times, _ := ratio(f.report.Results[row][system], f.report.Results[row][shownEtcd.system], result.perSecond)
+				line = append(line, fmt.Sprintf("%s (%.1f–%.1f×)", rounded(f.of(row, system, result.perSecond).Median), times.Low, times.High))
 			}
 			group.Bars = append(group.Bars, shownEtcd.bar(etcd), bare.bar(limit))
 			bars.Groups = append(bars.Groups, group)

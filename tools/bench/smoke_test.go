@@ -31,7 +31,7 @@ func TestRows(t *testing.T) {
 	for name, rows := range map[string]string{
 		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*/20,watch-rate/300,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5,latency-*/2ms/all/300",
 		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20",
-		"stock":          "put/8,compare-and-put/8,counter-*/8,get*/8,sustained-get/64,connections-put/8/8,listing/*",
+		"stock":          "put/8,compare-and-put/8,counter-*/8,get*/8,sustained-get/64,connections-put/8/8,put-rate/300,listing/*",
 		"kvorum-zones":   "latency-watch/2ms/all/300",
 		"gateway-inside": "put/8,get/8,counter-add/8,aged-versions/recent,aged-deleted/lock,listing/*",
 		"nats-kv":        "put/8,compare-and-put/8,get/8,watch-max/20",
@@ -87,6 +87,9 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 		if strings.HasPrefix(name, "latency-") && (r.P50 < 2 || r.Errors > 0) { // a quorum takes a round trip
 			t.Errorf("%s: %+v", name, r)
 		}
+		if (name == "put/8" || name == "put-rate/300") && r.SyncsPerOp <= 0 {
+			t.Errorf("%s has no syncs: %+v", name, r)
+		}
 		if w := r.Watch; w != nil && (w.Puts == 0 || w.Lost > 0 || w.Repeated > 0) {
 			t.Errorf("%s: %+v", name, *w)
 		}
@@ -117,7 +120,7 @@ func testAging(ctx context.Context, t *testing.T, bin string) {
 	s := &drivers.Kvorum{Bin: bin}
 	r := &runner{options: o, system: s, dir: t.TempDir()}
 	defer r.end()
-	if err := r.prepare(ctx, row{}); err != nil {
+	if err := r.prepare(ctx, row{}, 0); err != nil {
 		t.Fatal(err)
 	}
 	c := connect.Client(t, s.URLs[0])

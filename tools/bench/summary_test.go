@@ -38,7 +38,7 @@ func sectionReport(t *testing.T, name string) *report {
 	o, err := flags([]string{"--section", name})
 	must.OK(t, err)
 	r := &report{Machine: "2 x CPU", Versions: []string{"kvorum-node 1.2.3", "etcd Version: 3.7.3", "nats-server: v2.15.2", "baseline kvorum-node 1.0.0"}}
-	for system, n := range map[string]float64{"etcd": 1, "gateway-inside": 2, "stock": 3, "kvorum": 4, drivers.Zoned: 5, limitSystem: 6, "js-always": 7} {
+	for system, n := range map[string]float64{"etcd": 1, "gateway-inside": 2, "stock": 3, "kvorum": 4, drivers.Zoned: 5, limitSystem: 6, "js-always": 7, "stock" + baselineSuffix: 2.5} {
 		for _, row := range o.names() {
 			for _, tail := range []float64{10, 30, 20} {
 				if o.wanted(row, system, 0) {
@@ -59,7 +59,7 @@ func sectionReport(t *testing.T, name string) *report {
 
 func TestEachRunReplacesOnlyItsSection(t *testing.T) {
 	for name, wanted := range map[string][]string{
-		"connections": {"| gets, 1,000 clients | 30,000 (3.0–3.0×) | 20,000 (2.0–2.0×) | 10,000 | 60,000 |", "Medians of 3 runs of 8 s on "},
+		"connections": {"| puts, 1 client | 30,000", "| gets, 1,000 clients | 30,000 (3.0–3.0×) | 20,000 (2.0–2.0×) | 25,000 (2.5–2.5×) | 10,000 | 60,000 |", "Medians of 3 runs of 8 s on "},
 		"memory":      {"| under load: peak resident MiB | 150 (3.0×) | 100 (2.0×) | 50.0 |"},
 		"light":       {"| 500 gets per second | 25.0 (2.00×) | 12.5 | 2.00 | 1.00 |"},
 		"tail":        {"| put to watcher | 3,000 | 5.00 | 1.00 | 100 (50.0–150) | 20.0 (10.0–30.0) |"},

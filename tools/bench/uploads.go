@@ -36,7 +36,7 @@ type uploadLoad struct {
 
 func uploadRows() (rows []row) {
 	add := func(name string, l uploadLoad) {
-		rows = append(rows, row{name: fmt.Sprintf("uploads-%s/%d", name, l.clients), needs: drivers.Put, fresh: true, run: l.run})
+		rows = append(rows, row{name: fmt.Sprintf("uploads-%s/%d", name, l.clients), needs: drivers.Put, fresh: true, reusable: l.environment == "", run: l.run})
 	}
 	add("memory", uploadLoad{64, 1_000_000, time.Minute, smallContainer})
 	add("memory", uploadLoad{640, 1_000_000, time.Minute, smallContainer})
@@ -102,6 +102,7 @@ func uploadColumns() []column {
 		spread("ops/s", result.perSecond), taken("p99 ms", p99), spread("errors", errorsOf),
 		spread("slowest : fastest node", of(upload, func(u *uploaded) float64 { return u.Fairness })),
 		spread("MiB anonymous at the peak, node", of(upload, func(u *uploaded) float64 { return float64(u.PeakAnonymous) / mebi })),
+		taken("syncs/op", syncsPerOp), median("bytes written/op", writtenPerOp), median("CPU/10k s", result.cpuPer10k),
 		times("ops/s : etcd", result.perSecond),
 	}
 }

@@ -2,6 +2,7 @@ package drivers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -48,10 +49,13 @@ func goBuild(ctx context.Context, dir, ldflags, out string, args ...string) erro
 	return err
 }
 
-// Versions are what the programs say of themselves.
+// Versions are what the programs in bin say of themselves. It leaves out those that are not there.
 func Versions(ctx context.Context, bin string) (list []string, err error) {
 	for _, p := range []string{"kvorum-node", "etcd", "nats-server"} {
 		out, err := command(ctx, "", filepath.Join(bin, p), "--version")
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -58,6 +58,7 @@ func (e *Etcd) Start(ctx context.Context, dir string) error {
 		args := e.command(dir, name, peer, url, members, "new")
 		args[slices.Index(args, "--listen-peer-urls")+1] = "http://" + ports[i]
 		p := e.group.Add(dir, name, args...)
+		p.Metrics = url + "/metrics"
 		e.relay.Locate(i, p.Pid)
 		e.URLs = append(e.URLs, url)
 	}

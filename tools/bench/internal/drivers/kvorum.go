@@ -51,11 +51,11 @@ func (k *Kvorum) Start(ctx context.Context, dir string) error {
 		return err
 	}
 	n := cmp.Or(k.nodes, 3)
-	ports, err := procs.FreePorts(6*n + k.FanOuts)
+	ports, err := procs.FreePorts(7*n + k.FanOuts)
 	if err != nil {
 		return err
 	}
-	clients, profiles := ports[2*n:3*n], ports[5*n:]
+	clients, metrics, profiles := ports[2*n:3*n], ports[5*n:6*n], ports[6*n:]
 	k.etcd, k.leafPorts = ports[3*n:4*n], ports[4*n:5*n]
 	peers, err := k.relay.Front(ports[:n])
 	if err != nil {
@@ -73,7 +73,7 @@ func (k *Kvorum) Start(ctx context.Context, dir string) error {
 	for i, node := range nodes {
 		name := node.Name
 		node.PeerListen, node.RouteListen = ports[i], ports[n+i]
-		args := slices.Concat([]string{filepath.Join(k.Bin, "kvorum-node")}, node.Args(nodes, nodes), []string{"--leaf-listen", k.leafPorts[i], "--pprof-listen", profiles[i]})
+		args := slices.Concat([]string{filepath.Join(k.Bin, "kvorum-node")}, node.Args(nodes, nodes), []string{"--leaf-listen", k.leafPorts[i], "--pprof-listen", profiles[i], "--metrics-listen", metrics[i]})
 		if k.relay != nil {
 			// With a host that is not loopback, a node advertises none of its loopback listeners, which would bypass the relay.
 			args = append(args, "--advertise", "relayed.invalid")
@@ -82,6 +82,7 @@ func (k *Kvorum) Start(ctx context.Context, dir string) error {
 			args = append(args, "--etcd-listen", k.etcd[i])
 		}
 		p := k.group.Add(dir, name, append(args, k.Flags...)...)
+		p.Metrics = "http://" + metrics[i] + "/metrics"
 		k.relay.Locate(i, p.Pid)
 		k.Profiled[name] = profiles[i]
 		k.URLs = append(k.URLs, "nats://"+clients[i])

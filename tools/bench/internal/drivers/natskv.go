@@ -9,7 +9,7 @@ type NATSKV struct{ Kvorum }
 func (n *NATSKV) Name() string { return "nats-kv" }
 
 func (n *NATSKV) Has(k Kind) bool {
-	return k == Put || k == Get || k == CompareAndPut || k == Watching
+	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut || k == Watching
 }
 
 func (n *NATSKV) Start(ctx context.Context, dir string) error {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
@@ -17,8 +16,7 @@ const (
 	// A job is repeated until it has run repetitionsMax times, or repeatTime has passed.
 	repetitionsMax = 25
 	repeatTime     = 200 * time.Millisecond
-	// The servers are quiet when they use less than quietShare of a core for quietTime. A row waits for that up to settleTimeout.
-	quietTime     = 25 * time.Millisecond
+	// The servers are quiet when they use less than quietShare of a core. A row waits for that up to settleTimeout.
 	quietShare    = 0.1
 	settleTimeout = 10 * time.Second
 	rowTimeout    = 2 * time.Minute
@@ -82,7 +80,7 @@ func (s *site) repeat(ctx context.Context, r row, first bool) (c cost, err error
 		}
 		resident = procs.PeakResident(os.Getpid())
 	}
-	servers, own := s.serversCPU(), procs.DriverCPU()
+	servers, own := s.servers.CPU(), procs.DriverCPU()
 	output, err := s.run(ctx, job)
 	c.cpuSeconds = procs.DriverCPU() - own
 	if err != nil {
@@ -91,7 +89,7 @@ func (s *site) repeat(ctx context.Context, r row, first bool) (c cost, err error
 	if first {
 		s.settle(ctx)
 	}
-	servers = s.serversCPU() - servers
+	servers = s.servers.CPU() - servers
 	if first {
 		c.clientBytes = procs.PeakResident(os.Getpid()) - resident
 		for _, pid := range s.servers.Pids() {
@@ -121,22 +119,5 @@ func (s *site) check(ctx context.Context, output string, after steps, want strin
 	return nil
 }
 
-func (s *site) serversCPU() (seconds float64) {
-	for _, p := range s.servers.Procs {
-		seconds += procs.CPUOf(p.Pid())
-	}
-	return seconds
-}
-
 // settle waits until the servers are quiet.
-func (s *site) settle(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	for ctx.Err() == nil {
-		before := s.serversCPU()
-		wait.Sleep(ctx, quietTime)
-		if s.serversCPU()-before < quietShare*quietTime.Seconds() {
-			return
-		}
-	}
-}
+func (s *site) settle(ctx context.Context) { s.servers.Settle(ctx, quietShare, settleTimeout) }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -96,7 +97,7 @@ func serve(p *procs.Proc, address string) error {
 // connectNATS logs in as root, which is accepted with and without authentication.
 func (s *site) connectNATS(url string) (err error) {
 	s.natsURL = url
-	s.nats, err = nats.Connect(url, nats.UserInfo(drivers.RootUser, drivers.RootUser), nats.ReconnectWait(quietTime))
+	s.nats, err = nats.Connect(url, nats.UserInfo(drivers.RootUser, drivers.RootUser), nats.ReconnectWait(25*time.Millisecond))
 	return err
 }
 

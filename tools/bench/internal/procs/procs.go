@@ -17,6 +17,8 @@ type Proc struct {
 	Name string
 	// Stateless: it is no storage node, but a fan-out or a gateway.
 	Stateless bool
+	// Metrics is the URL of the metrics of a node that has those of an etcd member.
+	Metrics string
 }
 
 // Group is the servers of one system.

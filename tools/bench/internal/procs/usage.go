@@ -3,6 +3,8 @@ package procs
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -38,10 +40,9 @@ func (u Usage) Since(before Usage) Usage {
 }
 
 func (g *Group) Usage() (sum Usage) {
+	sum.CPUSeconds, sum.Written = g.CPU(), g.Written()
 	for _, p := range g.Procs {
-		cpu, written, resident, anonymous := p.Usage()
-		sum.CPUSeconds += cpu
-		sum.Written += written
+		resident, anonymous := p.Memory()
 		sum.Switches += switchesOf(p.Pid())
 		sum.Resident += resident
 		sum.Anonymous += anonymous
@@ -62,11 +63,58 @@ func (g *Group) Pids() (pids []int) {
 	return pids
 }
 
-func (p *Proc) Usage() (cpuSeconds float64, written, resident, anonymous int64) {
-	pid := p.Pid()
-	dir := "/proc/" + strconv.Itoa(pid)
-	return CPUOf(pid), field(dir+"/io", "write_bytes:", 1),
-		field(dir+"/smaps_rollup", "Rss:", 1024), field(dir+"/smaps_rollup", "Anonymous:", 1024)
+// CPU returns the CPU time of all processes in seconds.
+func (g *Group) CPU() (seconds float64) {
+	for _, pid := range g.Pids() {
+		seconds += CPUOf(pid)
+	}
+	return seconds
+}
+
+// Written returns the bytes that all processes have written to disks.
+func (g *Group) Written() (bytes int64) {
+	for _, pid := range g.Pids() {
+		bytes += field(fmt.Sprintf("/proc/%d/io", pid), "write_bytes:", 1)
+	}
+	return bytes
+}
+
+// Syncs returns how often all nodes have synced their Raft logs. It is 0 if they have no metrics.
+func (g *Group) Syncs(ctx context.Context) (syncs int64, err error) {
+	for _, p := range g.Procs {
+		if p.Metrics == "" {
+			continue
+		}
+		text, err := Fetch(ctx, p.Metrics)
+		if err != nil {
+			return 0, err
+		}
+		syncs += numberIn(text, "etcd_disk_wal_fsync_duration_seconds_count ")
+	}
+	return syncs, nil
+}
+
+// Fetch returns the page that a server has at a URL.
+func Fetch(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", resp.Status, b)
+	}
+	return b, err
+}
+
+func (p *Proc) Memory() (resident, anonymous int64) {
+	path := fmt.Sprintf("/proc/%d/smaps_rollup", p.Pid())
+	return field(path, "Rss:", 1024), field(path, "Anonymous:", 1024)
 }
 
 // CPUOf is the CPU time of a process in seconds, 0 if it has ended. It asks the
@@ -96,10 +144,15 @@ func DriverCPU() float64 { return CPUOf(os.Getpid()) }
 // field is the number behind a name in a file of /proc, 0 where it is not there.
 func field(path, name string, unit int64) int64 {
 	b, _ := os.ReadFile(path)
-	for line := range strings.Lines(string(b)) {
+	return numberIn(b, name) * unit
+}
+
+// numberIn returns the number in the line that begins with name, or 0.
+func numberIn(text []byte, name string) int64 {
+	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, name); ok {
-			n, _ := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-			return n * unit
+			n, _ := strconv.ParseFloat(strings.Fields(rest)[0], 64) // large metrics have an exponent
+			return int64(n)
 		}
 	}
 	return 0

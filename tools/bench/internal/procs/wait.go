@@ -31,3 +31,17 @@ func Poll(d time.Duration, what string, ok func() bool) error {
 	}
 	return nil
 }
+
+// Settle waits until the processes use less than a share of a core for a moment, but not longer than timeout.
+func (g *Group) Settle(ctx context.Context, share float64, timeout time.Duration) {
+	const moment = 25 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		before := g.CPU()
+		wait.Sleep(ctx, moment)
+		if g.CPU()-before < share*moment.Seconds() {
+			return
+		}
+	}
+}

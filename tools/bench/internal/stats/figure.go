@@ -4,6 +4,8 @@ package stats
 import (
 	"fmt"
 	"slices"
+
+	"gonum.org/v1/gonum/stat/distuv"
 )
 
 // Figure is a median with the spread around it.
@@ -18,6 +20,18 @@ func FigureOf(values []float64) Figure {
 	values = slices.Sorted(slices.Values(values))
 	n := len(values)
 	return Figure{(values[(n-1)/2] + values[n/2]) / 2, values[0], values[n-1]}
+}
+
+// MedianOf is the median of some values, at least one, with its confidence interval of 95% or more. The interval is that of the
+// sign test, so it assumes no distribution. With fewer than nine values it is their whole range, and with fewer than six it is less certain.
+func MedianOf(values []float64) Figure {
+	values = slices.Sorted(slices.Values(values))
+	n, outside := len(values), 0
+	// The true median is below values[i] with the probability that at most i of n coins show heads.
+	for (distuv.Binomial{N: float64(n), P: 0.5}).CDF(float64(outside+1)) <= 0.025 {
+		outside++
+	}
+	return FigureOf(values[outside : n-outside])
 }
 
 func (f Figure) String() string {

@@ -39,6 +39,19 @@ func TestFigures(t *testing.T) {
 	}
 }
 
+// The ranks are those of the tables for the sign test.
+func TestConfidenceOfTheMedian(t *testing.T) {
+	for n, want := range map[int]Figure{1: {1, 1, 1}, 8: {4.5, 1, 8}, 9: {5, 2, 8}, 15: {8, 4, 12}, 25: {13, 8, 18}} {
+		var values []float64
+		for i := range n {
+			values = append(values, float64(n-i))
+		}
+		if got := MedianOf(values); got != want {
+			t.Errorf("the median of 1 to %d is %+v, not %+v", n, got, want)
+		}
+	}
+}
+
 func TestShort(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 0.0034: "0.0034", 0.1234: "0.12", 9.994: "9.99", 12.34: "12.3", 99.96: "100", 1234.5: "1234", 123456: "123k"} {
 		if got := Short(v); got != want {
