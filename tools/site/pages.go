@@ -9,7 +9,11 @@ import (
 	"strings"
 )
 
-const home = "README.md"
+const (
+	home = "README.md"
+	// decisions are for contributors. The site has them because the architecture links to them, but its search leaves them out.
+	decisions = "docs/internals/decisions/"
+)
 
 var (
 	// codeOrLink matches a block of code, in which links do not count, or the target of a relative link.
@@ -38,6 +42,9 @@ func collect(repository fs.FS) (map[string]string, error) {
 				queue = append(queue, target)
 				return strings.TrimSuffix(link, "/") + strings.TrimPrefix(pageName(repository, target), target)
 			})
+		}
+		if strings.HasPrefix(name, decisions) {
+			content = notSearched + content
 		}
 		pages[name] = content
 	}

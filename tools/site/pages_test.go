@@ -36,3 +36,14 @@ func TestCollect(t *testing.T) {
 		t.Error("a broken link was accepted")
 	}
 }
+
+func TestDecisionsAreNotSearched(t *testing.T) {
+	const name = decisions + "0001-a-choice.md"
+	pages, err := collect(fstest.MapFS{home: {Data: []byte("[why](" + name + ")\n")}, name: {Data: []byte("# A choice\n")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := notSearched + "# A choice\n"; pages[name] != want {
+		t.Errorf("the page is %q, want %q", pages[name], want)
+	}
+}
