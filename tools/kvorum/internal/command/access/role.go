@@ -20,7 +20,7 @@ const backupRole = "kvorum:backup"
 // RoleCommand returns kvorum role.
 func RoleCommand() *command.Command {
 	fs := command.FlagSet()
-	prefix := fs.Bool("prefix", false, "grant, revoke: all keys that begin with KEY; \"\" means all keys")
+	prefix := fs.Bool("prefix", false, "grant, revoke: all keys that begin with KEY")
 	to := fs.String("to", "", "grant, revoke: the range from KEY up to, but excluding, this `key`; empty: no end")
 	guard := command.NewPrefixGuard("role grant", fs)
 	span := func(key string) (client.Span, error) {
