@@ -26,8 +26,8 @@ func (s *stack) runREADME() {
 		command := strings.Fields(m[1])
 		printed[command[1]] = s.run(append([]string{"exec", "-T", "node-1"}, command...)...)
 	}
-	if !strings.Contains(printed["get"], "10.0.0.6") || !strings.Contains(printed["lock"], "10.0.0.7") {
-		s.t.Errorf("get and lock do not print the first and the second value: %q", printed)
+	if !strings.Contains(printed["get"], "10.0.0.6") || !strings.Contains(printed["log"], "10.0.0.7") || !strings.Contains(printed["lock"], "10.0.0.6") {
+		s.t.Errorf("get, log and lock do not print the first, the second and the restored value: %q", printed)
 	}
 }
 
