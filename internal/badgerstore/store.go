@@ -15,6 +15,9 @@
 //	DIR/state-N/     the state in use, named by the log; any other one was
 //	                 received but not installed, and Open removes it
 //
+// The node keeps files of its own beside these, such as DIR/compacted-deletes
+// (services/node/internal/followers).
+//
 // # What it guarantees
 //
 // Besides the guarantees of package store:

@@ -53,7 +53,7 @@ func TestResumeAcrossCompaction(t *testing.T) {
 	for i := range 10 {
 		do(clientv3.OpPut(fmt.Sprint("filler", i), strings.Repeat("v", 1<<20)))
 	}
-	check("without them", map[string]int64{"quiet/1": next})
+	check("without them", map[string]int64{"quiet/": next, "quiet/1": next, "absent/": next, "absent/1": next})
 	must.OK(t, must.Err(s.etcd.Compact(ctx, next-1)))
 	check("after a client's compaction", nil)
 }

@@ -25,6 +25,8 @@ type EventQuery struct {
 	MaxBytes int  // of keys and values, at least one event is given; 0: api.MaxAnswerBytes
 	PrevKV   bool // give the state before, except of the compacted revision's events
 	Changes  int  // to look at; 0: the machine's own limit, which bounds any other
+
+	deletesOnly bool // see Published.Deletes
 }
 
 // Matches tells whether events of a key are asked for.
@@ -171,7 +173,7 @@ func (s *eventScan) record(r *stored.ChangeRecord) error {
 		if mutant.Is(mutant.SkipCompactedDeletes) && r.Deleted && r.At.Revision == s.p.Compacted {
 			continue
 		}
-		if len(r.Key) > 0 && s.q.Matches(r.Key) { // see noChanges
+		if len(r.Key) > 0 && (r.Deleted || !s.q.deletesOnly) && s.q.Matches(r.Key) { // see noChanges
 			if values.revision != r.At.Revision {
 				values.close()
 				values = valueReader{p: s.p, revision: r.At.Revision, ts: r.TS, revMeta: r.RevMeta}

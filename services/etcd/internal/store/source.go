@@ -22,7 +22,10 @@ type source struct {
 	following feed.Conn
 }
 
-var _ hub.Passer = source{}
+var (
+	_ hub.Passer  = source{}
+	_ hub.Resumer = source{}
+)
 
 // NewHub returns the hub of the gateway's watches, which is reset when the store is replaced. Call it once.
 func (s *Store) NewHub(log *slog.Logger) *hub.Hub {
@@ -74,6 +77,9 @@ func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedRespon
 	}
 	return s.identified(resp)
 }
+
+// CompactedByClient implements hub.Resumer.
+func (s source) CompactedByClient() int64 { return s.compactedByClient.Load() }
 
 // FollowPage implements hub.Passer. It asks the leader first, because the leader is the first node to reach the gateway's
 // position.

@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,7 @@ type housekeeping struct {
 	space     *Space
 	reclaimer *reclaimer
 	history   *followers.History
+	deletes   *followers.CompactedDeletes
 	byAge     ageRetention
 	discards  atomic.Pointer[discards] // the result of the last checkpoint; nil before the first
 
@@ -110,6 +112,10 @@ func (k *housekeeping) run(ctx context.Context) {
 			k.view.Budget.SpaceShort.Store(short)
 			if short {
 				k.reclaimer.makeRoom()
+			}
+			// The change records are trimmed next. store.ErrClosed means that a snapshot has replaced the state.
+			if err := k.deletes.Save(k.raft.State(), discarded.compacted); err != nil && !errors.Is(err, store.ErrClosed) {
+				k.Log.Warn("cannot save the summary of compacted deletes: quiet etcd watches may end as compacted after a restart", "error", err)
 			}
 		}, k.retention)
 		if err != nil {

@@ -81,6 +81,7 @@ type Tasks struct {
 	Space     *Space
 	Followers *followers.Registry
 	History   *followers.History
+	Deletes   *followers.CompactedDeletes
 
 	keeper    *housekeeping
 	reclaimer *reclaimer
@@ -93,6 +94,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 	e := &env{o, raft, data.View, data.Store}
 	registry := followers.NewRegistry()
 	history := followers.NewHistory(raft.State().Horizon(), registry, o.Log)
+	deletes := followers.OpenCompactedDeletes(data.Options.DataDir, raft.State(), o.Log)
 	space := &Space{
 		env: e, peers: peers, followers: registry, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log},
 		alarmChanged: wait.NewSignal(), sweepDue: wait.NewSignal(),
@@ -100,8 +102,8 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 	space.replayEnd, _ = data.Store.Log().LastIndex() // if it fails, Raft does not start
 	space.check()
 	r := &reclaimer{env: e, due: wait.NewSignal()}
-	keeper := &housekeeping{env: e, space: space, reclaimer: r, history: history, byAge: ageRetention{age: o.RetainAge}}
-	return &Tasks{space, registry, history, keeper, r, &scrubber{e, r}, &digests{e, space}}
+	keeper := &housekeeping{env: e, space: space, reclaimer: r, history: history, deletes: deletes, byAge: ageRetention{age: o.RetainAge}}
+	return &Tasks{space, registry, history, deletes, keeper, r, &scrubber{e, r}, &digests{e, space}}
 }
 
 // Run returns when ctx has ended and all tasks have stopped.

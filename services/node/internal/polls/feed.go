@@ -16,7 +16,8 @@
 //
 // A follower is a fan-out, a gateway or a backup that names itself in its polls. The nodes record its position and keep the
 // history that it still needs across a compaction (followers.go, and docs/internals/decisions/0019-compaction-and-watches.md).
-// Other clients cannot read compacted events from the store.
+// Other clients cannot read compacted events from the store, but their polls skip the compacted history if their range has
+// provably not changed in it (stored.go).
 package polls
 
 import (
@@ -36,8 +37,7 @@ import (
 )
 
 const (
-	// recentBytesMax bounds the events kept in memory. Those events also decide whether a gateway can resume, after a compaction,
-	// a watch whose keys have not changed. So lowering the bound would make some watches fail.
+	// recentBytesMax bounds the events kept in memory.
 	recentBytesMax = 8 << 20
 	// pollsShare bounds the waiting polls of a single sender.
 	pollsShare = 1024
@@ -82,6 +82,8 @@ type Options struct {
 	Barrier func(ctx context.Context, p *mvcc.Published) bool
 	// Compacted reads events, including the compacted events that the node keeps for fan-outs, gateways and backups.
 	Compacted func(*mvcc.Published, mvcc.EventQuery) (*mvcc.EventPage, error)
+	// Unchanged reports whether it is certain that a range had no event after a position, up to and including the compacted revision.
+	Unchanged func(p *mvcc.Published, key, end []byte, after api.Position) (bool, error)
 	// Polled records how far a named reader of the feed (a fan-out, a gateway or a backup) has read.
 	Polled func(follower string, after api.Position, now time.Time)
 }

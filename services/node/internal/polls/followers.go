@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
-	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/position"
 )
@@ -30,14 +29,4 @@ func (f *Feed) RecordPosition(r Poll) {
 	if name := r.followerName(f.State().Judge); name != "" {
 		f.Polled(name, position.Clamped(r.Ask.GetAfter()), time.Now())
 	}
-}
-
-// stored reads the events for a poll from the store. Compacted events are returned only to fan-outs, to the node itself, and to
-// senders that have a followerName.
-func (f *Feed) stored(r Poll, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
-	history := p.Events
-	if r.Class == FanOut || r.Own || r.followerName(p.Judge) != "" {
-		history = func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return f.Compacted(p, q) }
-	}
-	return f.index.Events(history, p.Compacted, p.Revision, q)
 }
