@@ -99,6 +99,11 @@ func (r modelReader) events(q EventQuery) {
 		}
 	}
 	for more := true; more; {
+		if r.g.chance(50) {
+			var err error
+			q.After, err = r.p.SkipUnchanged(q.Key, q.RangeEnd, q.After)
+			must(r.t, err)
+		}
 		page, err := r.p.Events(q)
 		if (start < r.p.Compacted || start == r.m.restored && r.m.eventsLost) && api.KindOf(err) == api.KindCompacted {
 			return

@@ -30,9 +30,9 @@ type savedDeletes struct {
 }
 
 // OpenCompactedDeletes continues the summary in a data directory if it belongs to p, the state that the node has opened. Otherwise
-// it starts a new summary at the compacted revision.
+// it starts a new summary at the first revision, in case the node has never trimmed its history.
 func OpenCompactedDeletes(dataDir string, p *mvcc.Published, log *slog.Logger) *CompactedDeletes {
-	d := &CompactedDeletes{path: filepath.Join(dataDir, DeletesFile), saved: -1, since: p.Compacted, through: api.End(p.Compacted)}
+	d := &CompactedDeletes{path: filepath.Join(dataDir, DeletesFile), saved: -1, through: api.End(0)}
 	file, err := readDeletes(d.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("cannot read the summary of compacted deletes: quiet etcd watches may end as compacted when they resume here", "error", err)

@@ -4,12 +4,18 @@
 // reconnect, thousands of watches ask for the same revisions. The first of these reads records the keys of each block of
 // consecutive changes. The other reads skip the blocks that have no key in their ranges.
 //
+// When the index is full, it merges neighbouring blocks, and summarizes their keys in spans. So it covers a history of any size,
+// and only becomes less precise. Dropping blocks instead would make every watch build them again, because each one passes the
+// history from old to new. Spans suit ranges with many keys. Small ranges, which a span would hide, are first advanced by
+// (*mvcc.Published).SkipUnchanged.
+//
 // The events at a given position in the history are the same in every state of a cluster. So a block stays valid across
 // compactions and snapshots.
 package historyindex
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sort"
 	"sync"
@@ -21,19 +27,16 @@ import (
 )
 
 const (
-	// The index has two levels, whose blocks cover coarseChanges and fineChanges changes. A read skips coarse blocks first, so it
-	// looks at fine blocks only where a coarse block has a key in the read's range.
-	coarseChanges = 32 * fineChanges
-	fineChanges   = 512
-	// coarseBuilds bounds the coarse blocks that one read builds, and fineBlocks bounds the fine blocks that one read looks at.
-	// fineBlocks fine blocks together cover more changes than one coarse block.
-	coarseBuilds = 2
-	fineBlocks   = 40
-	// bytesMax bounds the memory of each level of the index, and is enough for about a million changes. When a level exceeds it,
-	// the blocks that were built first are dropped.
-	bytesMax = 32 << 20
-	// blockBytes is the memory of a block without its keys.
-	blockBytes = 128
+	// A new block covers blockChanges changes, or at least blockChangesMin if another block or the end of the history is near.
+	// No block has more than blockChanges spans.
+	blockChanges    = 2048
+	blockChangesMin = 512
+	// buildsMax bounds the blocks that one read builds. runChangesMax is more than the changes that one page looks at.
+	buildsMax     = 16
+	runChangesMax = buildsMax * blockChanges
+	// bytesMax bounds the memory of the index. Each block counts as at least blockBytesMin, which bounds how many a read passes.
+	bytesMax      = 64 << 20
+	blockBytesMin = 16 << 10
 	// keptFor is how long the blocks stay in memory after the last read.
 	keptFor = time.Minute
 )
@@ -41,14 +44,30 @@ const (
 // History returns a page of events, as (*mvcc.Published).Events does.
 type History func(mvcc.EventQuery) (*mvcc.EventPage, error)
 
-// block has the keys of the changes after one position, up to and including another.
+// block has the keys of the changes after one position, up to and including another. It never changes.
 type block struct {
 	after, through api.Position
-	keys           *keyblock.Set
+	changes        int // at least as many as it covers
+	keys           keyblock.Spans
+	bytes          int
+}
+
+func newBlock(after, through api.Position, changes int, keys []keyblock.Span) *block {
+	b := &block{after: after, through: through, changes: changes, keys: keyblock.Summarize(keys, blockChanges)}
+	b.bytes = max(blockBytesMin, b.keys.Bytes())
+	return b
 }
 
 // Index may be used from any goroutine. Its zero value is ready for use.
-type Index struct{ coarse, fine level }
+type Index struct {
+	limit    int        // replaces bytesMax in tests
+	building sync.Mutex // held while a block is read and added, so that concurrent reads do not repeat it
+
+	mu      sync.Mutex
+	sorted  []*block // by after; blocks may overlap
+	bytes   int
+	expires *time.Timer
+}
 
 // Events answers a query for events, using the index to skip changes outside the query's key range. history must be complete for
 // the revisions from compacted to newest. Like any page of events, the result may be empty and still end before newest.
@@ -57,78 +76,41 @@ func (x *Index) Events(history History, compacted, newest int64, q mvcc.EventQue
 	if everything || api.End(compacted-1).After(q.After) {
 		return history(q)
 	}
-	defer x.coarse.keep()
-	defer x.fine.keep()
-	if err := x.skipCoarse(history, newest, &q); err != nil {
-		return nil, err
-	}
-	if err := x.narrow(history, newest, &q); err != nil {
-		return nil, err
-	}
-	return history(q)
-}
-
-// skipCoarse advances q.After over the coarse blocks without a key of the range.
-func (x *Index) skipCoarse(history History, newest int64, q *mvcc.EventQuery) (err error) {
-	for built := 0; built < coarseBuilds; {
-		b := x.coarse.find(q.After)
+	defer x.keep()
+	// Skip the blocks that have no key of the range, and then limit the page to the consecutive blocks that do have one.
+	run := 0 // the changes of those blocks
+	for at, built := q.After, 0; built < buildsMax && run < runChangesMax; {
+		b := x.find(at)
 		if b == nil {
+			var err error
+			if b, err = x.build(history, at, compacted); err != nil {
+				return nil, err
+			}
 			built++
-			if b, err = x.coarse.build(history, q.After, coarseChanges); err != nil {
-				return err
-			}
-		}
-		if b == nil || b.through.Revision > newest || b.keys.Overlaps(q.Key, q.RangeEnd) {
-			break
-		}
-		q.After = b.through
-	}
-	return nil
-}
-
-// narrow advances q.After over the fine blocks that have no key in the query's range. It then limits q to the following
-// consecutive blocks that do have such a key.
-func (x *Index) narrow(history History, newest int64, q *mvcc.EventQuery) (err error) {
-	at, run := q.After, 0
-	for range fineBlocks {
-		b := x.fine.find(at)
-		if b == nil {
-			if b, err = x.fine.build(history, at, fineChanges); err != nil {
-				return err
-			}
 		}
 		if b == nil || b.through.Revision > newest {
-			run++ // less than a block of history remains
+			run += blockChanges // little of the history remains
 			break
 		}
-		overlaps := b.keys.Overlaps(q.Key, q.RangeEnd)
+		overlaps := len(b.keys.In(q.Key, q.RangeEnd)) > 0
 		if !overlaps && run > 0 {
 			break
 		}
-		at = b.through
-		if overlaps {
-			run++
+		if at = b.through; overlaps {
+			run += b.changes
 		} else {
 			q.After = at
 		}
 	}
-	q.Changes = max(run, 1) * fineChanges
-	return nil
-}
-
-// level has the blocks of one size.
-type level struct {
-	building sync.Mutex // held while a block is read, so that concurrent reads do not repeat it
-
-	mu      sync.Mutex
-	sorted  []*block // by position; blocks may overlap
-	byAge   []*block // the oldest first
-	bytes   int
-	expires *time.Timer
+	if run == 0 { // the next read builds more blocks, which adjoin these
+		return &mvcc.EventPage{Through: q.After, More: true}, nil
+	}
+	q.Changes = run
+	return history(q)
 }
 
 // find returns a block with the change that follows a position, or nil.
-func (x *level) find(at api.Position) *block {
+func (x *Index) find(at api.Position) *block {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	i := x.firstAfter(at)
@@ -139,63 +121,92 @@ func (x *level) find(at api.Position) *block {
 }
 
 // firstAfter returns the index of the first block that begins after a position.
-func (x *level) firstAfter(at api.Position) int {
+func (x *Index) firstAfter(at api.Position) int {
 	return sort.Search(len(x.sorted), func(i int) bool { return x.sorted[i].after.After(at) })
 }
 
-// build reads a block of up to size changes after a position, and adds it to the level. It returns nil if fewer than fineChanges
+// build reads a block of the changes after a position, and adds it to the index. It returns nil if fewer than blockChangesMin
 // remain in the history, because each watch can read those cheaply.
-func (x *level) build(history History, at api.Position, size int) (*block, error) {
+func (x *Index) build(history History, at api.Position, compacted int64) (*block, error) {
 	x.building.Lock()
 	defer x.building.Unlock()
 	b := x.find(at)
 	if b != nil {
 		return b, nil
 	}
-	var keys [][]byte
+	var keys []keyblock.Span
 	record := func(key []byte) bool {
-		keys = append(keys, bytes.Clone(key))
+		key = bytes.Clone(key)
+		keys = append(keys, keyblock.Span{First: key, Last: key})
 		return false // so no value is read
 	}
-	page, err := history(mvcc.EventQuery{After: at, Changes: x.gap(at, size), Heeded: record})
-	if err != nil || (!page.More && len(keys) < fineChanges) {
+	page, err := history(mvcc.EventQuery{After: at, Changes: x.gap(at), Heeded: record})
+	if err != nil || (!page.More && len(keys) < blockChangesMin) {
 		return nil, err
 	}
-	b = &block{after: at, through: page.Through, keys: keyblock.NewSet(keys)}
-	x.add(b)
+	b = newBlock(at, page.Through, len(keys), keys)
+	x.add(b, compacted)
 	return b, nil
 }
 
-// gap returns how many changes a new block that starts after the position at should cover, at most size. The new block ends near
-// the start of the next existing block. Otherwise, each watch that resumes just before an existing block would read all of that
-// block's changes again.
-func (x *level) gap(at api.Position, size int) int {
+// gap returns how many changes a new block that starts after the position at should cover. The new block ends near the start of
+// the next existing block. Otherwise, each watch that resumes just before an existing block would read that block's changes again.
+func (x *Index) gap(at api.Position) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	next := x.firstAfter(at)
 	if next == len(x.sorted) {
-		return size
+		return blockChanges
 	}
 	revisions := x.sorted[next].after.Revision - at.Revision // each revision has at least one change
-	return int(min(max(revisions, fineChanges), int64(size)))
+	return int(min(max(revisions, blockChangesMin), blockChanges))
 }
 
-func (x *level) add(b *block) {
+func (x *Index) add(b *block, compacted int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.sorted = slices.Insert(x.sorted, x.firstAfter(b.after), b)
-	x.byAge = append(x.byAge, b)
-	x.bytes += blockBytes + b.keys.Bytes()
-	for x.bytes > bytesMax {
-		oldest := x.byAge[0]
-		x.byAge = slices.Delete(x.byAge, 0, 1)
-		x.sorted = slices.DeleteFunc(x.sorted, func(other *block) bool { return other == oldest })
-		x.bytes -= blockBytes + oldest.keys.Bytes()
+	at := x.firstAfter(b.after)
+	x.replace(at, at, b)
+	for x.bytes > cmp.Or(x.limit, bytesMax) {
+		i := x.smallestPair()
+		if i < 0 || x.sorted[0].through.Revision < compacted {
+			x.replace(0, 1)
+			continue
+		}
+		first, second := x.sorted[i], x.sorted[i+1]
+		through := second.through
+		if first.through.After(through) {
+			through = first.through
+		}
+		x.replace(i, i+2, newBlock(first.after, through, first.changes+second.changes, slices.Concat(first.keys, second.keys)))
 	}
+}
+
+// smallestPair returns the index of the first of the two adjoining blocks that together have the fewest changes, or -1.
+func (x *Index) smallestPair() int {
+	best, fewest := -1, 0
+	for i := range len(x.sorted) - 1 {
+		first, second := x.sorted[i], x.sorted[i+1]
+		if changes := first.changes + second.changes; !second.after.After(first.through) && (best < 0 || changes < fewest) {
+			best, fewest = i, changes
+		}
+	}
+	return best
+}
+
+// replace exchanges the blocks x.sorted[from:to] for others.
+func (x *Index) replace(from, to int, blocks ...*block) {
+	for _, b := range x.sorted[from:to] {
+		x.bytes -= b.bytes
+	}
+	for _, b := range blocks {
+		x.bytes += b.bytes
+	}
+	x.sorted = slices.Replace(x.sorted, from, to, blocks...)
 }
 
 // keep postpones the time at which all blocks are dropped.
-func (x *level) keep() {
+func (x *Index) keep() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.expires != nil {
@@ -205,6 +216,6 @@ func (x *level) keep() {
 	x.expires = time.AfterFunc(keptFor, func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		x.sorted, x.byAge, x.bytes = nil, nil, 0
+		x.sorted, x.bytes = nil, 0
 	})
 }

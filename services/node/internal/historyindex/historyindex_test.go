@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
+	"github.com/kvorum/kvorum/tests/testseed"
 )
 
 // history has one change in each revision, and counts those that are looked at.
@@ -80,7 +81,7 @@ func TestQuietWatchesShareOnePass(t *testing.T) {
 	for i := range watches {
 		h.checkWatch(t, x, fmt.Sprintf("/quiet/%d/", i), int64(watches-i)) // they resume at different revisions
 	}
-	if most := 4*revisions + watches*8*fineChanges; h.looked > most {
+	if most := 2*revisions + watches*2*blockChanges; h.looked > most {
 		t.Errorf("%d watches looked at %d changes, want at most %d", watches, h.looked, most)
 	}
 	for _, prefix := range []string{"/busy", "/quiet/", "/", "/none"} {
@@ -103,16 +104,37 @@ func TestCompactedPositionsAreNotSkipped(t *testing.T) {
 	}
 }
 
-func TestMemoryIsBounded(t *testing.T) {
-	h, x := newHistory(20*fineChanges), new(Index)
+// A history whose keys take many times the memory of the index is still read about once, although the watches come one by one.
+func TestLongHistoryIsReadOnce(t *testing.T) {
+	const revisions, watches = 40 * blockChanges, 50
+	h, x := newHistory(revisions), &Index{limit: 1 << 20}
 	for revision := range h.keys {
-		h.keys[revision] = fmt.Appendf(nil, "/%04000d", revision)
+		h.keys[revision] = fmt.Appendf(nil, "/tenant/%d/busy/%040d", revision%watches, revision)
 	}
-	h.checkWatch(t, x, string(h.keys[700]), 1)
-	h.checkWatch(t, x, string(h.keys[900]), 1)
-	for _, l := range []*level{&x.coarse, &x.fine} {
-		if l.bytes > bytesMax || len(l.sorted) != len(l.byAge) {
-			t.Errorf("%d blocks by position and %d by age take %d bytes", len(l.sorted), len(l.byAge), l.bytes)
+	for i := range watches {
+		h.checkWatch(t, x, fmt.Sprintf("/tenant/%d/quiet/", i), int64(watches-i))
+	}
+	if h.looked > 2*revisions {
+		t.Errorf("%d watches looked at %d changes, want at most %d", watches, h.looked, 2*revisions)
+	}
+	if x.bytes > x.limit {
+		t.Errorf("the index takes %d bytes, want at most %d", x.bytes, x.limit)
+	}
+}
+
+// Blocks are built in any order, overlap, and are merged or dropped. None of that hides an event.
+func TestMergedBlocksHideNoEvent(t *testing.T) {
+	rng := testseed.New(t)
+	h, x := newHistory(20*blockChanges), &Index{limit: 400 << 10}
+	for revision := range h.keys {
+		h.keys[revision] = fmt.Appendf(nil, "/%d/%d", revision/500, rng.IntN(10_000))
+	}
+	for range 100 {
+		after := rng.Int64N(h.newest())
+		// Only one page is read, so that the blocks leave gaps.
+		must.In(t).Get(x.Events(h.events, 0, h.newest(), mvcc.EventQuery{After: api.End(after), Key: h.keys[after+1]}))
+		if rng.IntN(3) == 0 {
+			h.checkWatch(t, x, string(h.keys[rng.IntN(len(h.keys))]), after)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package polls
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -90,7 +89,7 @@ type model struct {
 
 	node    modelReplica
 	dir     string
-	files   [][]byte // every version of the node's followers.DeletesFile
+	files   [][]byte // every version of the node's followers.DeletesFile, after an empty one
 	history *followers.History
 	deletes *followers.CompactedDeletes
 	feed    *Feed
@@ -114,7 +113,7 @@ var (
 )
 
 func newModel(t *testing.T, rng *rand.Rand, fault func(proof) proof) *model {
-	m := &model{t: t, rng: rng, fault: fault, dir: t.TempDir()}
+	m := &model{t: t, rng: rng, fault: fault, dir: t.TempDir(), files: [][]byte{nil}}
 	m.leader, m.node = m.open(memstore.New(nil), 0), m.open(memstore.New(nil), 0)
 	m.start()
 	founders := &command.Roster{Version: 1, Members: []*command.Member{{Id: 1, Name: "a", Incarnation: rng.Uint64()}}, Voters: []uint64{1}}
@@ -128,7 +127,6 @@ func newModel(t *testing.T, rng *rand.Rand, fault func(proof) proof) *model {
 	}
 	m.commit(m.parse(`bucket_set {name: "b"}`))
 	m.catchUp()
-	m.checkpoint(checkpointSteps)
 	return m
 }
 
@@ -261,10 +259,7 @@ func (m *model) startFeed() {
 	if m.fault != nil {
 		unchanged = m.fault(unchanged)
 	}
-	m.feed = New(m.t.Context(), Options{
-		Term: func() uint64 { return 1 }, State: m.node.Published, Barrier: func(context.Context, *mvcc.Published) bool { return true },
-		Compacted: m.history.Events, Unchanged: unchanged,
-	})
+	m.feed = feedOf(m.t, m.node.Machine, m.history.Events, unchanged)
 }
 
 const checkpointSteps = 3

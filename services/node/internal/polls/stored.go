@@ -34,5 +34,9 @@ func (f *Feed) read(r Poll, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPa
 	if r.Class == FanOut || r.Own || r.followerName(p.Judge) != "" {
 		history = func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return f.Compacted(p, q) }
 	}
+	var err error
+	if q.After, err = p.SkipUnchanged(q.Key, q.RangeEnd, q.After); err != nil {
+		return nil, err
+	}
 	return f.index.Events(history, p.Compacted, p.Revision, q)
 }
