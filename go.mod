@@ -25,8 +25,6 @@ require (
 	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/magiconair/properties v1.19.0
 	github.com/moby/sys/mountinfo v0.8.0
-	// Held: 0.5.2 selects the active Antithesis SDK in place of nats-server's default-no-op version.
-	github.com/nats-io/jsm.go v0.5.1
 	// Held: 2.10.0 requires nkeys 1.0.0.
 	github.com/nats-io/jwt/v2 v2.9.1
 	github.com/nats-io/nats-server/v2 v2.15.4
@@ -78,7 +76,6 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.46.9 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/coreos/go-semver v0.3.1 // indirect
-	github.com/expr-lang/expr v1.18.2 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/golang/protobuf v1.5.4 // indirect
@@ -98,5 +95,4 @@ require (
 	go.uber.org/multierr v1.11.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20261221170044-6871568f69e5 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261221170044-6871568f69e5 // indirect
-	gopkg.in/yaml.v3 v3.0.1 // indirect
 )

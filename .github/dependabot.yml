@@ -16,9 +16,6 @@ updates:
       # jwt 2.10 requires nkeys 1.0.
       - dependency-name: github.com/nats-io/jwt/v2
         versions: [">= 2.10"]
-      # jsm.go 0.5.2 selects the active Antithesis SDK, in place of nats-server's default-no-op version.
-      - dependency-name: github.com/nats-io/jsm.go
-        versions: [">= 0.5.2"]
   - package-ecosystem: npm
     directory: /libs/typescript
     schedule: { interval: monthly }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"regexp"
 	"strconv"
+	"sync"
 
 	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -113,7 +114,7 @@ func damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", backup.ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-var namePattern = regexp.MustCompile(`^(\d{20})(\.segment|-[0-9A-Z]{16}\.snapshot)$`)
+var namePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{20})(\.segment|-[0-9A-Z]{16}\.snapshot)$`) })
 
 func segmentName(number int64) string { return fmt.Sprintf("%020d.segment", number) }
 
@@ -125,7 +126,7 @@ func newBaseName(number int64) string {
 
 // parseName returns the number of a segment or base, and 0 for other names.
 func parseName(name string) (number int64, isBase bool) {
-	m := namePattern.FindStringSubmatch(name)
+	m := namePattern().FindStringSubmatch(name)
 	if m == nil {
 		return 0, false
 	}

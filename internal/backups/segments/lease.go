@@ -53,14 +53,14 @@ const (
 // lease is a writer's right to add the segment with the given number. It lasts until endMillis, a Unix time in milliseconds.
 type lease struct{ number, endMillis int64 }
 
-var leasePattern = regexp.MustCompile(`^(\d{20})-(\d{1,18})\.lease$`)
+var leasePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{20})-(\d{1,18})\.lease$`) })
 
 // name returns the name of the object that extends a lease.
 func (l lease) name() string { return fmt.Sprintf("%020d-%d.lease", l.number, l.endMillis) }
 
 // parseLease is the inverse of lease.name.
 func parseLease(name string) (l lease, ok bool) {
-	m := leasePattern.FindStringSubmatch(name)
+	m := leasePattern().FindStringSubmatch(name)
 	if m == nil {
 		return l, false
 	}

@@ -6,13 +6,16 @@ import (
 	"math/big"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
 const day = 24 * time.Hour
 
 // durationTerm matches a number with its unit at the start of a text, and the separator before the next number.
-var durationTerm = regexp.MustCompile(`^(?:(\d{1,30}\.?\d{0,30}|\.\d{1,30}) ?|an? )([a-zµμ]+)(?: and |, | )?`)
+var durationTerm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:(\d{1,30}\.?\d{0,30}|\.\d{1,30}) ?|an? )([a-zµμ]+)(?: and |, | )?`)
+})
 
 // units has the names of each unit. Months and years are missing, because their length varies.
 var units = map[string]time.Duration{
@@ -35,7 +38,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	var sum time.Duration
 	for {
-		term := durationTerm.FindStringSubmatch(rest)
+		term := durationTerm().FindStringSubmatch(rest)
 		if term == nil {
 			return 0, bad
 		}

@@ -3,6 +3,7 @@ package syntax
 import (
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // Class is the kind of a token.
@@ -27,11 +28,11 @@ type Token struct {
 // the match is only lookahead, and is read again for the next token.
 type rule struct {
 	class   Class
-	pattern *regexp.Regexp
+	pattern func() *regexp.Regexp
 }
 
 func newRule(class Class, token, lookahead string) rule {
-	return rule{class, regexp.MustCompile(`^(` + token + `)` + lookahead)}
+	return rule{class, sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(` + token + `)` + lookahead) })}
 }
 
 const (
@@ -154,7 +155,7 @@ func (h *highlighter) tokens(line string) (tokens []Token) {
 
 func (h *highlighter) firstToken(line string) Token {
 	for _, r := range rules[h.format] {
-		if match := r.pattern.FindStringSubmatch(line); match != nil {
+		if match := r.pattern().FindStringSubmatch(line); match != nil {
 			return Token{r.class, match[1]}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/dustin/go-humanize"
 )
@@ -26,8 +27,10 @@ func (e *AmbiguousError) Error() string {
 
 var (
 	// grouped matches a whole number whose thousands are separated by commas or by spaces.
-	grouped      = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d{3})+|(?: \d{3})+)$`)
-	sizeParts    = regexp.MustCompile(`^([\d, ]*?)(\.\d*)? ?(?i:(bytes?|b)|([kmgtpe]i?b?))?$`)
+	grouped   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d{3})+|(?: \d{3})+)$`) })
+	sizeParts = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^([\d, ]*?)(\.\d*)? ?(?i:(bytes?|b)|([kmgtpe]i?b?))?$`)
+	})
 	decimalComma = regexp.MustCompile(`^\d+,\d+$`)
 )
 
@@ -36,7 +39,7 @@ var (
 func singleSpaces(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func ungrouped(number string) string {
-	if !grouped.MatchString(number) {
+	if !grouped().MatchString(number) {
 		return number
 	}
 	return strings.NewReplacer(",", "", " ", "").Replace(number)
@@ -57,7 +60,7 @@ func ParseCount(text string) (int64, error) {
 func ParseSize(text string) (uint64, error) {
 	text = singleSpaces(text)
 	invalid := fmt.Errorf("%q is not a size such as 4096, 512MB or 1.5GiB", text)
-	parts := sizeParts.FindStringSubmatch(text)
+	parts := sizeParts().FindStringSubmatch(text)
 	if parts == nil {
 		return 0, invalid
 	}

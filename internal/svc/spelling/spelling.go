@@ -27,7 +27,9 @@ func Nearest(name string, names []string) string {
 }
 
 // OneEditApart reports whether two names differ by one typing mistake.
-func OneEditApart(a, b string) bool { return distance(a, b) == 1 }
+func OneEditApart(a, b string) bool {
+	return max(len(a)-len(b), len(b)-len(a)) <= 1 && distance(a, b) == 1
+}
 
 // distance returns the edit distance of two strings: the number of bytes to insert, delete, replace or swap with their neighbour.
 func distance(a, b string) int {

@@ -38,7 +38,7 @@ func help(s *command.Session, groups []command.Group) {
 		lines = lines[len(g.Commands):]
 	}
 	fmt.Fprint(s.Out, flaghelp.Wrap(fmt.Sprintf("\nGlobal flags:\n%s\n%s\nExit codes: %s\n\nRun kvorum COMMAND --help for details.",
-		flaghelp.Format(s.GlobalFlags("")), command.EnvironmentHelp, ExitCodes), helpWidth(s)))
+		flaghelp.Format(s.HelpFlags("")), command.EnvironmentHelp, ExitCodes), helpWidth(s)))
 }
 
 // commandHelp prints the help of one command.

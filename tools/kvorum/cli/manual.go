@@ -30,5 +30,5 @@ func Manual() (list []Command, global *pflag.FlagSet) {
 		list = append(list, Command{usage, c.Summary, description(c), c.Flags, names})
 	}
 	s := &command.Session{Server: command.DefaultServers, Timeout: client.DefaultTimeout}
-	return list, s.GlobalFlags("kvorum")
+	return list, s.HelpFlags("kvorum")
 }

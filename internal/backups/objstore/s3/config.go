@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
@@ -113,12 +114,12 @@ func setAddressing(o *awss3.Options) error {
 	return nil
 }
 
-var amazonS3Pattern = regexp.MustCompile(`(^|\.)s3[.-]([a-z0-9.-]+\.)?amazonaws\.com(\.cn)?$`)
+var amazonS3Pattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|\.)s3[.-]([a-z0-9.-]+\.)?amazonaws\.com(\.cn)?$`) })
 
 // isAmazonS3 reports whether an endpoint is one of Amazon S3, and not a server behind AWS's load balancer.
 func isAmazonS3(endpoint string) bool {
 	u, err := url.Parse(endpoint)
-	return err == nil && amazonS3Pattern.MatchString(u.Hostname()) && !strings.Contains(u.Hostname(), ".elb.")
+	return err == nil && amazonS3Pattern().MatchString(u.Hostname()) && !strings.Contains(u.Hostname(), ".elb.")
 }
 
 // encryption is the server-side encryption that uploads ask for. With the zero value, the bucket's default applies.

@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -62,7 +63,7 @@ type URL struct{ Bucket, Key string }
 func IsURL(location string) bool { return strings.HasPrefix(location, scheme) }
 
 // bucketPattern includes the capitals and underscores that old buckets and other providers have.
-var bucketPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`)
+var bucketPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`) })
 
 // ParseURL splits and checks a location for which IsURL is true.
 func ParseURL(location string) (u URL, err error) {
@@ -72,7 +73,7 @@ func ParseURL(location string) (u URL, err error) {
 	}
 	_, notAddress := netip.ParseAddr(u.Bucket)
 	switch {
-	case !bucketPattern.MatchString(u.Bucket) || strings.Contains(u.Bucket, "..") || notAddress == nil:
+	case !bucketPattern().MatchString(u.Bucket) || strings.Contains(u.Bucket, "..") || notAddress == nil:
 		return u, fmt.Errorf("%q is not a valid S3 location: a bucket's name has 3 to 63 letters, digits, dots and hyphens, and is not an IP address", location)
 	case len(u.Key) > keyBytesMax || !utf8.ValidString(u.Key):
 		return u, fmt.Errorf("%q is not a valid S3 location: its path must be UTF-8 of at most %d bytes", location, keyBytesMax)

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -95,7 +96,7 @@ type regionObserver struct {
 
 // regionPattern matches valid region names. The region becomes part of AWS's host names, so an unchecked name would let a server
 // redirect requests to another host.
-var regionPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$`)
+var regionPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$`) })
 
 func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 	response, err := o.HTTPClient.Do(r)
@@ -110,7 +111,7 @@ func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 		io.Closer
 	}{io.MultiReader(&start, response.Body), response.Body}
 	region := cmp.Or(response.Header.Get("X-Amz-Bucket-Region"), document.Region)
-	if regionPattern.MatchString(region) {
+	if regionPattern().MatchString(region) {
 		o.region.Store(&region)
 	}
 	return response, nil

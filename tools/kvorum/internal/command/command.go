@@ -113,7 +113,7 @@ func (s *Session) GlobalFlags(name string) *pflag.FlagSet {
 		s.Server = cmp.Or(os.Getenv(ServerVariable), os.Getenv(natsVariable), s.Server)
 	}
 	fs.StringVar(&s.Server, "server", s.Server, "NATS `URLs` of the cluster, separated by commas; also $"+ServerVariable+" or $"+natsVariable)
-	fs.Lookup("server").DefValue = svc.RedactURLs(s.Server) // the help prints the default, so remove any credentials from it
+	fs.Lookup("server").DefValue = "" // it may contain credentials: see HelpFlags
 	fs.DurationVar(&s.Timeout, "timeout", s.Timeout, "timeout of each request, including retries; the default is extended while data moves")
 	fs.StringVarP(&s.Output, "output", "o", s.Output, "output `format`: json or table")
 	s.Login.flags(fs)
@@ -137,4 +137,12 @@ func All(groups []Group) (all []*Command) {
 		all = append(all, g.Commands...)
 	}
 	return all
+}
+
+// HelpFlags returns the global flags for printing, with the default of --server but without its credentials. GlobalFlags leaves
+// that out, because removing credentials would slow down the start of every command.
+func (s *Session) HelpFlags(name string) *pflag.FlagSet {
+	fs := s.GlobalFlags(name)
+	fs.Lookup("server").DefValue = svc.RedactURLs(s.Server)
+	return fs
 }

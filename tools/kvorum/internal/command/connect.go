@@ -103,7 +103,7 @@ func (s *Session) ConnectionOptions(ctx context.Context) ([]client.Option, error
 	}
 	var opts []nats.Option
 	if l.context != "" {
-		c, err := natscontext.Load(l.context)
+		c, err := natscontext.Load(ctx, l.context)
 		if err != nil {
 			return nil, Usagef("%v", err)
 		}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -29,12 +30,12 @@ var (
 	// leafPingsSince is the first release that accepts ping_interval and ping_max in the block leafnodes.
 	leafPingsSince = version{2, 15, 3}
 
-	versionPattern = regexp.MustCompile(`^v?(\d{1,4})\.(\d{1,4})(?:\.(\d{1,4}))?$`)
+	versionPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^v?(\d{1,4})\.(\d{1,4})(?:\.(\d{1,4}))?$`) })
 )
 
 // hubBefore reports whether the hub is older than a release. A hub of unknown version counts as the newest.
 func (c *Config) hubBefore(release version) bool {
-	match := versionPattern.FindStringSubmatch(c.HubVersion)
+	match := versionPattern().FindStringSubmatch(c.HubVersion)
 	if match == nil {
 		return false
 	}
@@ -47,7 +48,7 @@ func (c *Config) hubBefore(release version) bool {
 
 func (c *Config) checkPings() error {
 	switch {
-	case c.HubVersion != "" && !versionPattern.MatchString(c.HubVersion):
+	case c.HubVersion != "" && !versionPattern().MatchString(c.HubVersion):
 		return fmt.Errorf("--hub-version %q: want a version of nats-server, such as 2.12.1", c.HubVersion)
 	case c.hubBefore(oldestHub):
 		return fmt.Errorf("--hub-version %s: the hub needs nats-server 2.10 or newer", c.HubVersion)

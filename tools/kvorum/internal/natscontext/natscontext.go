@@ -1,12 +1,21 @@
-// Package natscontext reads a context of the nats command line, with that program's own library.
+// Package natscontext reads a context of the nats command line. That program's own library would link nats-server, whose
+// initialisation adds a third to the CPU time of every command.
 package natscontext
 
 import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"net/url"
+	"os"
 	"path/filepath"
+	"strings"
 
-	"github.com/nats-io/jsm.go/natscontext"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+	"golang.org/x/net/proxy"
 )
 
 // Context has the servers and the connection options of a nats CLI context.
@@ -15,26 +24,148 @@ type Context struct {
 	Options []nats.Option
 }
 
+// settings are the fields of a context's file that concern the connection.
+type settings struct {
+	URL         string `json:"url"`
+	User        string `json:"user"`
+	Password    string `json:"password"`
+	Token       string `json:"token"`
+	Creds       string `json:"creds"`
+	NKey        string `json:"nkey"`
+	JWT         string `json:"user_jwt"`
+	Seed        string `json:"user_seed"`
+	NSC         string `json:"nsc"`
+	Cert        string `json:"cert"`
+	Key         string `json:"key"`
+	CA          string `json:"ca"`
+	TLSFirst    bool   `json:"tls_first"`
+	SOCKSProxy  string `json:"socks_proxy"`
+	InboxPrefix string `json:"inbox_prefix"`
+	CertStore   string `json:"windows_cert_store"`
+}
+
 // Load reads the context with a name, or the file at an absolute path.
-func Load(name string) (Context, error) {
-	var c *natscontext.Context
-	var err error
-	if filepath.IsAbs(name) {
-		c, err = natscontext.NewFromFile(name)
-	} else {
-		c, err = natscontext.New(name, true)
-	}
+func Load(ctx context.Context, name string) (Context, error) {
+	s, err := read(name)
 	if err != nil {
 		return Context{}, fmt.Errorf("NATS context %q: %w (nats context ls lists the contexts)", name, err)
 	}
-	options, err := c.NATSOptions()
+	options, err := s.options(ctx)
 	if err == nil {
 		err = check(options)
 	}
 	if err != nil {
 		return Context{}, fmt.Errorf("NATS context %q: %w", name, err)
 	}
-	return Context{URLs: c.ServerURL(), Options: options}, nil
+	return Context{URLs: cmp.Or(s.URL, nats.DefaultURL), Options: options}, nil
+}
+
+func read(name string) (*settings, error) {
+	path := name
+	if !filepath.IsAbs(name) {
+		if strings.ContainsAny(name, `/\`) {
+			return nil, errors.New("give a name or an absolute path")
+		}
+		path = filepath.Join(cmp.Or(os.Getenv("XDG_CONFIG_HOME"), pathOf("~/.config")), "nats", "context", name+".json")
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var s settings
+	return &s, json.Unmarshal(text, &s)
+}
+
+// options returns the connection options. It first completes the settings with those of their nsc profile.
+func (s *settings) options(ctx context.Context) ([]nats.Option, error) {
+	if s.CertStore != "" {
+		return nil, errors.New("the certificate store of Windows is not supported: set cert and key")
+	}
+	if s.NSC != "" {
+		p, err := nscProfile(ctx, s.NSC)
+		if err != nil {
+			return nil, err
+		}
+		s.URL, s.Creds = cmp.Or(s.URL, strings.Join(p.Operator.URLs, ",")), cmp.Or(s.Creds, p.Creds)
+	}
+	login, err := s.login(ctx)
+	if err != nil {
+		return nil, err
+	}
+	token, err := textOf(ctx, "token", s.Token)
+	if err != nil {
+		return nil, err
+	}
+	var options []nats.Option
+	addIf := func(given bool, option nats.Option) {
+		if given {
+			options = append(options, option)
+		}
+	}
+	addIf(login != nil, login)
+	addIf(token != "", nats.Token(token))
+	addIf(s.Cert != "" && s.Key != "", nats.ClientCert(pathOf(s.Cert), pathOf(s.Key)))
+	addIf(s.CA != "", nats.RootCAs(pathOf(s.CA)))
+	addIf(s.TLSFirst, nats.TLSHandshakeFirst())
+	addIf(s.SOCKSProxy != "", throughProxy(s.SOCKSProxy))
+	addIf(s.InboxPrefix != "", nats.CustomInboxPrefix(s.InboxPrefix))
+	return options, nil
+}
+
+// login returns the option for the context's credentials other than a token, or nil. Credentials in a file are read again for
+// each connection.
+func (s *settings) login(ctx context.Context) (nats.Option, error) {
+	switch {
+	case s.User != "":
+		password, err := textOf(ctx, "password", s.Password)
+		return nats.UserInfo(s.User, password), err
+	case s.Creds != "" && isFile(s.Creds):
+		return nats.UserCredentials(pathOf(s.Creds)), nil
+	case s.Creds != "":
+		creds, err := textOf(ctx, "creds", s.Creds)
+		return nats.UserCredentialBytes([]byte(creds)), err
+	case s.NKey != "" && isFile(s.NKey):
+		return nats.NkeyOptionFromSeed(pathOf(s.NKey))
+	case s.NKey != "":
+		seed, err := textOf(ctx, "nkey", s.NKey)
+		return withSeed(seed), err
+	case s.JWT != "":
+		jwt, jwtErr := textOf(ctx, "user_jwt", s.JWT)
+		seed, seedErr := textOf(ctx, "user_seed", s.Seed)
+		return withJWT(jwt, seed), cmp.Or(jwtErr, seedErr)
+	}
+	return nil, nil
+}
+
+func withSeed(seed string) nats.Option {
+	return func(o *nats.Options) error {
+		pair, err := nkeys.ParseDecoratedUserNKey([]byte(seed))
+		if err != nil {
+			return fmt.Errorf("nkey: %w", err)
+		}
+		o.SignatureCB = pair.Sign
+		o.Nkey, err = pair.PublicKey()
+		return err
+	}
+}
+
+// withJWT logs in with a user's JWT. Without a seed, that is a bearer token.
+func withJWT(jwt, seed string) nats.Option {
+	if seed != "" {
+		return nats.UserJWTAndSeed(jwt, seed)
+	}
+	return nats.UserJWT(func() (string, error) { return jwt, nil }, func([]byte) ([]byte, error) { return nil, nil })
+}
+
+func throughProxy(address string) nats.Option {
+	return func(o *nats.Options) error {
+		u, err := url.Parse(address)
+		if err != nil {
+			return errors.New("socks_proxy is not a URL") // the error would show its password
+		}
+		o.CustomDialer, err = proxy.FromURL(u, proxy.Direct)
+		return err
+	}
 }
 
 // check applies the options once, so that an unreadable file is reported before any attempt to

@@ -67,7 +67,7 @@ func (j *jetStreamLogin) connect(ctx context.Context, s *command.Session, url, c
 	opts := []nats.Option{nats.Name(clientName), nats.Timeout(s.Timeout), nats.MaxReconnects(-1), nats.ReconnectWait(200 * time.Millisecond),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
 	if j.context != "" {
-		c, err := natscontext.Load(j.context)
+		c, err := natscontext.Load(ctx, j.context)
 		if err != nil {
 			return nil, command.Usagef("%v", err)
 		}
