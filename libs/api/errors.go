@@ -138,7 +138,7 @@ type Error struct {
 	Message string // for people: what happened and what to do
 	// Revision is the store's where it is known, else 0.
 	Revision int64
-	// ModRevision is the key's, for KindCompareFailed; 0 where it does not exist.
+	// ModRevision is the key's, for KindCompareFailed; 0 where it does not exist. For KindCompacted, see IsPurged.
 	ModRevision int64
 	// Compacted is the compacted revision, for KindCompacted.
 	Compacted int64
@@ -157,6 +157,13 @@ func (e *Error) Error() string { return string(e.Kind) + ": " + e.Message }
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Kind == e.Kind && t.Message == ""
+}
+
+// IsPurged reports whether a request has failed with KindCompacted only because its answer would have had a purged value. The error's
+// ModRevision is then the revision of that value's put.
+func IsPurged(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Kind == KindCompacted && e.ModRevision != 0
 }
 
 // KindOf is the kind of err, or "" where it is no *Error.

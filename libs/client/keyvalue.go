@@ -98,7 +98,9 @@ type Event struct {
 	Delete bool
 	// Expired tells a delete because a lease or a time to live ran out.
 	Expired bool
-	KV      KeyValue
+	// Purged says that a put lacks its value, because that was purged. Only Versions returns such events.
+	Purged bool
+	KV     KeyValue
 	// Prev is the state before, where it was asked for and is not compacted.
 	Prev *KeyValue
 	// Position is the event's place in the history of the store.
@@ -110,7 +112,7 @@ func (e Event) Created() bool { return !e.Delete && e.KV.CreateRevision == e.KV.
 
 // Proto is e as a message.
 func (e Event) Proto() *kvpb.Event {
-	m := &kvpb.Event{Kv: e.KV.Proto(), Sub: e.Position.Sub, Expired: e.Expired}
+	m := &kvpb.Event{Kv: e.KV.Proto(), Sub: e.Position.Sub, Expired: e.Expired, Purged: e.Purged}
 	if e.Delete {
 		m.Type = kvpb.Event_DELETE
 	}
@@ -124,6 +126,7 @@ func eventOf(e *kvpb.Event) Event {
 	return Event{
 		Delete:   e.GetType() == kvpb.Event_DELETE,
 		Expired:  e.GetExpired(),
+		Purged:   e.GetPurged() && e.GetType() == kvpb.Event_PUT,
 		KV:       keyValueOf(e.GetKv()),
 		Prev:     optional(e.GetPrevKv()),
 		Position: position.Of(e),

@@ -65,7 +65,7 @@ type PurgeResult struct {
 	Revision int64 // the store's revision
 	Purged   int64 // the number of removed versions
 	// CompactTo, unless 0, means that earlier values may stay readable in the uncompacted
-	// history until a compaction to this revision.
+	// history until a compaction to this revision. From cluster version 11 on, that is for at most a minute.
 	CompactTo int64
 }
 

@@ -1,2 +1,2 @@
-// Package purge tests that no operation of any API returns a value that was purged and compacted.
+// Package purge tests that no operation of any API returns a value that was purged.
 package purge

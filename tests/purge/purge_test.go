@@ -37,6 +37,7 @@ type reader struct {
 	etcd *clientv3.Client
 	// written is the revision whose second change has put the secret. The next revision replaces it.
 	written int64
+	later   clientv3.WatchChan // of the key /later
 }
 
 // probe asks one operation for the secret in every way, and returns all replies and errors as text.
@@ -69,19 +70,19 @@ func allProbes(t *testing.T) map[string]probe {
 	return all
 }
 
-// Each probe must find the secret before the purge, which also fills the caches, and none afterwards.
-func TestNoOperationReturnsAPurgedValue(t *testing.T) {
+var options = harness.Options{Fanouts: 1, Gateways: 1, NatsKV: true, OwnUsers: true}
+
+// plantSecret writes the secret and replaces it. Each probe must find it, which also fills the caches.
+func plantSecret(t *testing.T, c *harness.Cluster) (*reader, map[string]probe) {
 	probes := allProbes(t)
-	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 1, NatsKV: true, OwnUsers: true})
-	c.AwaitVersion(len(c.Nodes), roster.Version)
 	gateway := must.In(t).Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd, Logger: zap.NewNop()}))
-	defer gateway.Close()
+	t.Cleanup(func() { gateway.Close() })
 	r := &reader{t: t, ctx: waittest.Context(t), nc: connect.NATS(t, c.URLs[0]), etcd: gateway}
 
 	// These keep the fan-out and the gateway following the store.
 	must.In(t).Get(r.nc.SubscribeSync("kvwatch.>"))
-	later := gateway.Watch(r.ctx, "/later", clientv3.WithCreatedNotify())
-	<-later
+	r.later = gateway.Watch(r.ctx, "/later", clientv3.WithCreatedNotify())
+	<-r.later
 	r.change(api.SubjectBucketSet, `{"name":"app","settings":{"history":"5"}}`)
 	r.change(api.SubjectLeaseGrant, `{"id":"0000000000000007","ttl":"1h"}`)
 	r.change(api.SubjectTxn, `{"then":[{"put":{"key":"/app/a","value":"a"}},{"put":{"key":"$KEY","value":"`+secret+`","lease":"0000000000000007"}}]}`)
@@ -108,22 +109,33 @@ func TestNoOperationReturnsAPurgedValue(t *testing.T) {
 	for _, p := range probes {
 		p(r)
 	}
+	return r, probes
+}
 
+func TestNoOperationReturnsAPurgedValue(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, options)
+	c.AwaitVersion(len(c.Nodes), roster.Version)
+	r, probes := plantSecret(t, c)
 	r.change(api.SubjectRetentionPurge, `{"key":"$KEY"}`)
 	r.change(api.SubjectCompact, `{"revision":"$NEXT"}`)
 	r.change(api.SubjectPut+"later", "")
-	<-later
+	<-r.later
 	c.Until("the fan-out to learn of the compaction", func(context.Context) bool {
 		return strings.Contains(r.ask(api.SubjectSync, ""), fmt.Sprintf(`"compacted":"%d"`, r.written+1))
 	})
 	for i := range c.Nodes {
 		c.AwaitStatus("the compaction", c.ClientOf(i), i, func(s *kvpb.StatusResponse) bool { return s.GetCompacted() > r.written })
 	}
+	r.findsNoSecret(c, probes)
+}
+
+func (r *reader) findsNoSecret(c *harness.Cluster, probes map[string]probe) {
 	for _, url := range c.URLs {
-		r.nc = connect.NATS(t, url)
+		r.nc = connect.NATS(r.t, url)
 		for name, p := range probes {
 			if replies := p(r); strings.Contains(replies, secret) {
-				t.Errorf("%s at %s returns the purged value: %.1000q", name, url, replies)
+				r.t.Errorf("%s at %s returns the purged value: %.1000q", name, url, replies)
 			}
 		}
 	}

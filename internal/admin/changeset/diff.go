@@ -33,9 +33,10 @@ func (f Filter) OnlyDeleted() Filter {
 	return func(versions ...*client.KeyValue) bool { return versions[0] != nil || f(versions...) }
 }
 
-// Diff yields the keys of a span that differ between two moments, in order.
-func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter) iter.Seq2[Change, error] {
-	return diff(pairs(ctx, c, span, from, to), skip, func(d Change) (bool, error) { return !same(d), nil })
+// Diff yields the keys of a span that differ between two moments, in order. Like Revert and Undo, it warns of a key whose
+// value at one of the moments was purged, and leaves it out.
+func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
+	return diff(pairs(ctx, c, span, from, to), skip, warn, func(d Change) (bool, error) { return !same(d), nil })
 }
 
 // Warn receives a warning about a key, as full sentences. A nil Warn discards it.
@@ -50,7 +51,7 @@ func (w Warn) printf(format string, args ...any) {
 // restoringDiff is like Diff, for a caller that will write the changes. It also yields a key that differs only in the KeyValue
 // API's setting "Nats-TTL: never".
 func restoringDiff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter, warn Warn) iter.Seq2[Change, error] {
-	return diff(pairs(ctx, c, span, from, to), skip, needsRestoring(ctx, c, to, warn))
+	return diff(pairs(ctx, c, span, from, to), skip, warn, needsRestoring(ctx, c, to, warn))
 }
 
 // needsRestoring returns the comparison of restoringDiff.
@@ -83,9 +84,15 @@ func keepNeverExpiry(ctx context.Context, c *client.Client, d Change, to client.
 }
 
 // diff yields the pairs of versions for which differs is true.
-func diff(pairs iter.Seq2[Change, error], skip Filter, differs func(Change) (bool, error)) iter.Seq2[Change, error] {
+func diff(pairs iter.Seq2[Change, error], skip Filter, warn Warn, differs func(Change) (bool, error)) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		for d, err := range pairs {
+			if d.purged {
+				if unchanged := d.From != nil && d.To != nil && d.From.ModRevision == d.To.ModRevision; !unchanged && !skip(d.From, d.To) {
+					warn.printf("%q is left out, because its earlier value was purged.", d.Key())
+				}
+				continue
+			}
 			var changed bool
 			if err == nil {
 				changed, err = differs(d)

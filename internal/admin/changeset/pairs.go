@@ -3,7 +3,6 @@ package changeset
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"slices"
 	"sync"
@@ -33,9 +32,10 @@ func pairs(ctx context.Context, c *client.Client, span client.Span, from, to cli
 // listedPairs is like pairs, but lists the whole span at both moments.
 func listedPairs(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
+		past := newPastReader(c)
+		old, stop := iter.Pull2(past.list(ctx, span, from))
 		defer stop()
-		now, stop := iter.Pull2(c.ListAt(ctx, span, to))
+		now, stop := iter.Pull2(past.list(ctx, span, to))
 		defer stop()
 		a, err := pull(old)
 		b, failed := pull(now)
@@ -48,7 +48,7 @@ func listedPairs(ctx context.Context, c *client.Client, span client.Span, from, 
 					d.From = nil
 				}
 			}
-			if !yield(d, nil) {
+			if d.purged = past.take(d.Key()); !yield(d, nil) {
 				return
 			}
 			if d.From != nil {
@@ -78,17 +78,19 @@ func (k *changedKeys) pairs(ctx context.Context, c *client.Client) iter.Seq2[Cha
 	return func(yield func(Change, error) bool) {
 		for keys := range slices.Chunk(k.keys, concurrentKeys) {
 			changes, errs := make([]Change, len(keys)), make([]error, 2*len(keys))
+			purged := make([]bool, 2*len(keys))
 			var reads sync.WaitGroup
 			for i, key := range keys {
-				reads.Go(func() { changes[i].From, errs[2*i] = versionAt(ctx, c, key, k.from) })
-				reads.Go(func() { changes[i].To, errs[2*i+1] = versionAt(ctx, c, key, k.to) })
+				reads.Go(func() { changes[i].From, purged[2*i], errs[2*i] = versionAt(ctx, c, key, k.from) })
+				reads.Go(func() { changes[i].To, purged[2*i+1], errs[2*i+1] = versionAt(ctx, c, key, k.to) })
 			}
 			reads.Wait()
 			if err := cmp.Or(errs...); err != nil {
 				yield(Change{}, err)
 				return
 			}
-			for _, d := range changes {
+			for i, d := range changes {
+				d.purged = purged[2*i] || purged[2*i+1]
 				if d != (Change{}) && !yield(d, nil) {
 					return
 				}
@@ -98,10 +100,10 @@ func (k *changedKeys) pairs(ctx context.Context, c *client.Client) iter.Seq2[Cha
 }
 
 // versionAt returns a key as of a revision, or nil if it did not exist.
-func versionAt(ctx context.Context, c *client.Client, key string, revision int64) (*client.KeyValue, error) {
-	kv, err := c.GetAt(ctx, key, client.Moment{Revision: revision})
-	if errors.Is(err, client.ErrNotFound) {
-		return nil, nil
+func versionAt(ctx context.Context, c *client.Client, key string, revision int64) (_ *client.KeyValue, purged bool, _ error) {
+	past := newPastReader(c)
+	for kv, err := range past.list(ctx, client.Key(key), client.Moment{Revision: revision}) {
+		return &kv, past.take(key), err
 	}
-	return &kv, err
+	return nil, false, nil
 }

@@ -115,7 +115,7 @@ type outcome struct {
 
 func (h *randomHistory) outcomeOf(pairs iter.Seq2[Change, error], to client.Moment, ephemeral bool) (o outcome) {
 	warn := func(warning string) { o.Warnings = append(o.Warnings, warning) }
-	for d, err := range diff(pairs, SkipEphemeral(ephemeral, &o.Skipped), needsRestoring(h.t.Context(), h.c, to, warn)) {
+	for d, err := range diff(pairs, SkipEphemeral(ephemeral, &o.Skipped), warn, needsRestoring(h.t.Context(), h.c, to, warn)) {
 		if err != nil {
 			o.Err = err.Error()
 			break
@@ -169,7 +169,7 @@ func TestDiffShowsAChangedTTLOfABucket(t *testing.T) {
 	h.setBucket(time.Hour, true)
 	must.In(t).Get(h.c.Put(t.Context(), "/elsewhere", nil))
 	var ttls []time.Duration
-	for d, err := range Diff(t.Context(), h.c, client.Prefix("/b"), then, client.Moment{}, SkipEphemeral(false, new(int))) {
+	for d, err := range Diff(t.Context(), h.c, client.Prefix("/b"), then, client.Moment{}, SkipEphemeral(false, new(int)), nil) {
 		must.OK(t, err)
 		ttls = append(ttls, d.To.TTL)
 	}
@@ -198,7 +198,7 @@ func TestOneChangeIsReadWithoutTheOtherKeys(t *testing.T) {
 	then, skip := client.Moment{Revision: before}, SkipEphemeral(false, new(int))
 	for _, compacted := range []int64{before, must.In(t).Get(c.Put(ctx, "/elsewhere", nil)).Revision} {
 		must.In(t).Get(c.Compact(ctx, compacted, false))
-		check(Diff(ctx, c, span, then, client.Moment{}, skip))
+		check(Diff(ctx, c, span, then, client.Moment{}, skip, nil))
 		check(Revert(ctx, c, span, change, then, skip, nil))
 		check((&Undo{Span: span, Revision: change, Skipped: new(int)}).Changes(ctx, c))
 	}

@@ -18,7 +18,7 @@ func Replaced(ctx context.Context, c *client.Client, e client.Event) (*client.Ke
 		return nil, err
 	}
 	earlier := page.Events[0]
-	if earlier.Delete || earlier.Position.Revision != e.Position.Revision {
+	if earlier.Delete || earlier.Purged || earlier.Position.Revision != e.Position.Revision {
 		return nil, nil
 	}
 	return &earlier.KV, nil

@@ -1,5 +1,6 @@
 // Package purge makes the earlier values of keys unreadable. They are stored in two places: a purge request removes those that
-// retention rules keep, and only a compaction, which affects all keys, removes those in the history.
+// retention rules keep, and from cluster version 11 on it hides those in the history within a minute. A compaction, which affects all
+// keys, removes those at once.
 package purge
 
 import (
@@ -17,6 +18,9 @@ import (
 // pageBytes bounds a page of the feed.
 const pageBytes = 256 << 10
 
+// hidingVersion is the cluster version from which a purge hides values in the history.
+const hidingVersion = 11
+
 // ErrNeedsCompaction is wrapped by the error of a purge that would leave values readable, and has therefore changed nothing.
 var ErrNeedsCompaction = errors.New("nothing was purged, because earlier values stay readable until the history of all keys is compacted")
 
@@ -28,15 +32,26 @@ type Plan struct {
 	// CompactTo is the first revision whose history has no earlier value of the span, or 0 if that is compacted already. Usually
 	// it is the last revision that replaced or deleted such a value.
 	CompactTo int64
+	// Hides says that the purge needs no compaction, because it hides the values in the history within a minute.
+	Hides bool
+
+	uncompactable error // why no compaction can remove all earlier values, or nil
 }
 
 // Prepare reads the versions of a span, and changes nothing.
 func Prepare(ctx context.Context, c *client.Client, span client.Span) (*Plan, error) {
 	ctx = client.OneStore(ctx)
-	p := &Plan{Span: span}
+	status, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Span: span, Hides: status.GetClusterVersion() >= hidingVersion}
 	compacted, err := p.findLastRemoval(ctx, c)
 	if oldest := max(compacted, p.CompactTo); err == nil && oldest > 1 {
 		err = p.passDeletedPut(ctx, c, oldest)
+	}
+	if err == nil && !p.Hides {
+		err = p.uncompactable
 	}
 	if err != nil {
 		return nil, err
@@ -88,7 +103,8 @@ func (p *Plan) passDeletedPut(ctx context.Context, c *client.Client, revision in
 			case e.GetType() == kvpb.Event_PUT:
 				put[name] = true
 			case put[name] && page.GetRevision() == revision:
-				return fmt.Errorf("the newest revision has an earlier value of %q, and cannot be compacted: write any key, and repeat the purge", name)
+				p.uncompactable = fmt.Errorf("the newest revision has an earlier value of %q, and cannot be compacted: write any key, and repeat the purge", name)
+				return nil
 			case put[name]:
 				p.Last, p.CompactTo = cmp.Or(p.Last, at), revision+1
 				return nil
@@ -105,21 +121,26 @@ func (p *Plan) passDeletedPut(ctx context.Context, c *client.Client, revision in
 	}
 }
 
-// Commit purges the retained versions, and compacts the history up to CompactTo. If that is needed and mayCompact is false, it
-// fails with ErrNeedsCompaction. After it has succeeded, no linearizable read returns a value that was replaced or deleted before
-// Prepare. Fan-outs and gateways return such a value until they learn of the compaction.
+// Commit purges the retained versions, and compacts the history up to CompactTo. If mayCompact is false, it compacts nothing,
+// and fails with ErrNeedsCompaction unless p.Hides or no compaction is needed. After it has succeeded, no linearizable read returns a
+// value that was replaced or deleted before Prepare, or for at most a minute if the result has CompactTo. Fan-outs and gateways return
+// such a value until they learn of the compaction.
 func (p *Plan) Commit(ctx context.Context, c *client.Client, mayCompact bool) (*client.PurgeResult, error) {
-	if p.CompactTo != 0 && !mayCompact {
+	switch {
+	case p.CompactTo != 0 && !mayCompact && !p.Hides:
 		return nil, fmt.Errorf("%w to revision %d", ErrNeedsCompaction, p.CompactTo)
+	case p.uncompactable != nil && mayCompact:
+		return nil, p.uncompactable
 	}
 	res, err := c.Purge(ctx, p.Span)
 	if err != nil {
 		return nil, err
 	}
-	res.CompactTo = 0
-	if p.CompactTo == 0 {
+	if p.CompactTo == 0 || !mayCompact {
+		res.CompactTo = p.CompactTo
 		return res, nil
 	}
+	res.CompactTo = 0
 	if _, err := c.Compact(ctx, p.CompactTo, true); err != nil && !errors.Is(err, client.ErrCompacted) {
 		return nil, fmt.Errorf("%d retained versions were purged, but the compaction to revision %d failed: %w", res.Purged, p.CompactTo, err)
 	}

@@ -106,6 +106,8 @@ const (
 	AdditionsKeepDeadlines Capability = 11
 	// ShortLivedIDs keeps the message ids that a relay has added apart from those that clients have chosen.
 	ShortLivedIDs Capability = 11
+	// PurgeMarks records each purge, and hides the purged values in the history.
+	PurgeMarks Capability = 11
 )
 
 // In reports whether a cluster has the capability.

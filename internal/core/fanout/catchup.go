@@ -13,7 +13,7 @@ import (
 // changed, the answer has all events after the range's position, up to the published position.
 //
 // A range is listed as changed if its index is in denied, which must be sorted. It is also listed if its events are no longer in
-// memory, do not fit into the given number of bytes, or take more than catchUpSteps to find.
+// memory, may have hidden values, do not fit into the given number of bytes, or take more than catchUpSteps to find.
 //
 // The recent events in memory are scanned once for all ranges, and not at all if no range has changed.
 func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) *kvpb.SyncResponse {
@@ -30,7 +30,7 @@ func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) 
 		case s.mayBeDiscarded(l.since):
 			answer.Changed = append(answer.Changed, l.index)
 		case !l.bound.After(l.since):
-		case compacted || s.view.From().After(l.since):
+		case compacted || s.view.From().After(l.since), s.hidden > 0 && api.End(s.hidden).After(l.since):
 			answer.Changed = append(answer.Changed, l.index)
 		default:
 			behind = append(behind, l)

@@ -78,3 +78,14 @@ func WithoutPurged(s *Snapshot, purged int64) *Snapshot {
 	without.purged = purged
 	return &without
 }
+
+// WithoutHidden returns a snapshot that answers no request with events from memory up to the revision hidden. A purge may have
+// hidden their values, which only the nodes can tell. Streams are not affected.
+func WithoutHidden(s *Snapshot, hidden int64) *Snapshot {
+	if hidden <= s.hidden {
+		return s
+	}
+	without := *s
+	without.hidden = hidden
+	return &without
+}

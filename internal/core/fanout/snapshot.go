@@ -25,6 +25,7 @@ type Snapshot struct {
 	previous  int64 // the compacted revision before the last compaction: see Delayed
 	delayed   int64 // the compacted revision that Delayed has postponed, or 0
 	purged    int64 // see WithoutPurged
+	hidden    int64 // see WithoutHidden
 	discarded int64 // see Log.Discarded
 }
 
@@ -39,6 +40,11 @@ func (s *Snapshot) mayBeDiscarded(p api.Position) bool {
 
 // valuesFrom is the first revision whose values may be returned.
 func (s *Snapshot) valuesFrom() int64 { return max(s.compacted, s.purged) }
+
+// MayHaveHidden reports whether events, which are in order, begin early enough to have a value that a purge has hidden.
+func (s *Snapshot) MayHaveHidden(events []*kvpb.Event) bool {
+	return len(events) > 0 && events[0].Kv.ModRevision <= s.hidden
+}
 
 // Epoch is for the header of an answer. Through is the position up to which the snapshot has the events.
 func (s *Snapshot) Epoch() api.Epoch      { return s.epoch }
@@ -79,7 +85,7 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 		return s.answer(s.view.finish(Page{Through: since})), nil, nil
 	}
 	if !ahead && (!r.PrevKv || !published.After(since)) {
-		if page, ok := s.view.History(q); ok {
+		if page, ok := s.view.History(q); ok && !s.MayHaveHidden(page.Events) {
 			if err := s.checkCompacted(page.Events); err != nil {
 				return nil, nil, err
 			}

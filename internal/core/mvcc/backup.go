@@ -51,7 +51,7 @@ func (s backupStore) Open(revision int64) (*save.Snapshot, error) {
 		if err != nil {
 			return nil, err
 		}
-		state.TS = src.TS
+		state.TS, state.Purged = src.TS, src.TS < p.purges.Effective.TS
 		if state.Roster, err = readRoster(src.View); err != nil {
 			done()
 			return nil, err

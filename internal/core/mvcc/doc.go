@@ -80,6 +80,8 @@
 // touch; package retained explains how. Work that does not fit into one command is left to
 // command.Sweep, which the leader proposes when Published.NextSweep returns one.
 //
+// A purge also hides its values in the history: see purges.go and hidden.go.
+//
 // # Goroutines
 //
 // Open, Apply, ApplyBatch and Trim must be called by one goroutine. Published, and what it

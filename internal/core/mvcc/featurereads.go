@@ -119,7 +119,17 @@ func (p *Published) BucketGet(principal string, r *kvpb.BucketGetRequest) (*kvpb
 
 // BucketEntries returns a page of entries in the order of their positions.
 func (p *Published) BucketEntries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
-	return p.readBuckets(func(s *buckets.Snapshot) (*kvpb.BucketEntriesResponse, error) { return s.Entries(r) })
+	return p.readBuckets(func(s *buckets.Snapshot) (*kvpb.BucketEntriesResponse, error) {
+		page, err := s.Entries(r)
+		if err != nil || r.Revision == 0 || r.Revision >= p.Hidden() {
+			return page, err
+		}
+		kvs := make([]*kvpb.KeyValue, len(page.Entries))
+		for i, e := range page.Entries {
+			kvs[i] = e.Event.Kv
+		}
+		return page, p.checkValues(s.State.View(), r.Revision, kvs)
+	})
 }
 
 // readBuckets calls read with a snapshot of the buckets. It never returns a nil response, even with an error.

@@ -67,6 +67,12 @@ const (
 	smallResultBytes    = 2 * api.MaxKeyBytes
 	// bucketPurgeKeysMax bounds the keys that one step of a bucket's purge or deletion visits.
 	bucketPurgeKeysMax = 4096
+	// The mark of a purge takes effect purgeDelayNanos after it, or up to purgeGroupNanos later: the purges of that period share one
+	// stored.PurgeGroup.
+	purgeDelayNanos = 45_000_000_000
+	purgeGroupNanos = 5_000_000_000
+	// loggedMarksMax bounds the marks that are read for one range of a transaction that writes: too_large.
+	loggedMarksMax = 4096
 	// principalBytesMax and requestHashBytesMax bound what is remembered with a
 	// message id: bad_request.
 	principalBytesMax   = 256
@@ -84,12 +90,13 @@ type limits struct {
 	largeLeaseKeys int // the same for short keys, from cluster version 7 on
 	answerBytes    int // results of one command, or page of one range
 	retention      retained.Limits
-	purgeKeys      int // visited by one step of a bucket's purge
-	events         int // changes looked at by one call of Events
-	changeBytes    int // of a change record with several revisions
-	segmentKeys    int // live keys counted together; at least 4
-	queueBytes     int // of the queues in memory
-	tombstoneKeys  int // about so many that a range deletes get a range tombstone
+	purgeKeys      int   // visited by one step of a bucket's purge
+	purgeDelay     int64 // see purgeDelayNanos
+	events         int   // changes looked at by one call of Events
+	changeBytes    int   // of a change record with several revisions
+	segmentKeys    int   // live keys counted together; at least 4
+	queueBytes     int   // of the queues in memory
+	tombstoneKeys  int   // about so many that a range deletes get a range tombstone
 	// So many that a transaction deletes are read together, after so many of the batch.
 	prefetchKeys, prefetchAfter int
 
@@ -120,6 +127,7 @@ var defaultLimits = limits{
 	answerBytes:    api.MaxAnswerBytes,
 	retention:      retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
 	purgeKeys:      bucketPurgeKeysMax,
+	purgeDelay:     purgeDelayNanos,
 	events:         eventScanMax,
 	changeBytes:    stored.RecordBytes,
 	segmentKeys:    segmentKeysMax,

@@ -40,6 +40,7 @@ type Machine struct {
 	owners    leaseOwners
 	unlisted  Unlisted
 	purged    int64 // the store's revision at the last purge, or when the machine was opened
+	purges    stored.Purges
 	features  features
 	digest    pending.Digest
 	hot       *pending.Hot
@@ -49,6 +50,8 @@ type Machine struct {
 	trimmed   int64 // there are no change records below this revision
 	failed    error // why nothing can be applied any more
 	published atomic.Pointer[Published]
+
+	trimmedPurges int64 // there are no marks of purges below this revision
 }
 
 // Entry is a committed log entry. One without commands moves the applied index
@@ -133,6 +136,9 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.elapsed, err = stored.ReadElapsed(view); err != nil {
+		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
+	}
+	if m.purges, err = stored.ReadPurges(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if err = m.openFeatures(view); err != nil {
@@ -272,7 +278,7 @@ func (m *Machine) write(b *batch) error {
 	if m.renewals += uint64(len(b.renewed)); b.meta.Revision != m.meta.Revision {
 		m.renewals = 0
 	}
-	m.meta, m.roster, m.auth, m.judge = b.meta, b.roster, b.auth, b.judge
+	m.meta, m.roster, m.auth, m.judge, m.purges = b.meta, b.roster, b.auth, b.judge, b.purges
 	m.publish()
 	return nil
 }
@@ -289,7 +295,7 @@ func (m *Machine) publish() {
 		DiscardTS: m.features.discardTS(m.meta.CompactedTS), compactedTS: m.meta.CompactedTS, featureSnapshots: m.features.snapshots(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.Show(), queues: m.queues.Show(),
 		Unlisted: m.unlisted, Purged: min(m.purged, m.meta.Compacted), owned: m.owners.publish(), ids: m.dedup.Extent(),
-		nextAdded: m.added.Extent().Head,
+		nextAdded: m.added.Extent().Head, purges: m.purges,
 	})
 }
 

@@ -40,6 +40,9 @@ func (b *batch) unwrittenBytes() int {
 
 // full reports whether the next entry must begin another batch.
 func (b *batch) full() bool {
+	if b.purges.Effective != b.m.purges.Effective { // see purges.go
+		return true
+	}
 	limit := &b.m.limits
 	return b.size.written+b.unwrittenBytes() > limit.batchRowBytes || b.size.results > limit.batchResultBytes || b.Src.Overlay.Costly(batchChangesMax)
 }

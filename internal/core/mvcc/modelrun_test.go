@@ -135,6 +135,7 @@ func newModelRun(t *testing.T, seed uint64, succeeded map[protoreflect.Name]bool
 	r.limits.largeLeaseKeys = modelLargeLeaseKeys
 	r.limits.dedup.Growth = 0 // the model evicts at once
 	r.limits.listingBytes = 8 << 10
+	r.limits.purgeDelay = 4 * modelEpoch // marks are stored, but hide nothing: TestPurgesHideExactlyTheirValues has the model for that
 	r.limits.purgeKeys = oneOf(g, 1, 2, 3, 4, bucketPurgeKeysMax)
 	r.limits.retention = retained.Limits{StepRows: oneOf(g, 1, 2, 3, 5, 50), CopyBytes: oneOf(g, 1, 20, 5000, retentionCopyBytes), ScanRows: 1 + g.Int64N(200)}
 	r.limits.large.entryChanges, r.limits.large.partChanges = oneOf(g, 0, 0, 3, entryChangesMax), oneOf(g, 1, 2, 5, partChanges)

@@ -176,6 +176,9 @@ func (b *batch) Range(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 		}
 	}
 	resp, err := b.answer.Page(src, r)
+	if err == nil {
+		err = b.checkValues(r.Revision, resp.Kvs)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -62,6 +62,8 @@ type Published struct {
 	owned map[uint64]int64 // leases by the id of their owner
 	ids   dedup.Extent
 
+	purges stored.Purges
+
 	nextAdded uint64 // the number that the next added message id will get
 
 	compactedTS store.TS // of the compacted revision
@@ -145,6 +147,9 @@ func (p *Published) Range(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 		bytesMax = int(min(r.MaxBytes, int64(bytesMax)))
 	}
 	page, err := query.PageOf(src, r, p.m.limits.segmentKeys, bytesMax, false)
+	if err == nil {
+		err = p.checkValues(view, r.Revision, page.Resp.Kvs)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +204,9 @@ func (o *reader) Range(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 	}
 	defer done()
 	resp, err := o.answer.Page(src, r)
+	if err == nil {
+		err = o.p.checkValues(o.view, r.Revision, resp.Kvs)
+	}
 	if err != nil {
 		return nil, err
 	}

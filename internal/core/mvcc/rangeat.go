@@ -57,7 +57,7 @@ func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtRes
 	}
 	if len(r.Key) == 0 {
 		err = stored.Readable(resp.AtRevision, p.Revision, p.Compacted)
-	} else if err = p.rangeUncompacted(r, resp); api.KindOf(err) == api.KindCompacted {
+	} else if err = p.rangeUncompacted(r, resp); api.KindOf(err) == api.KindCompacted && !api.IsPurged(err) {
 		err = history.RangeAt(r, resp, p.m.limits.answerBytes, state.Spend)
 	}
 	if err != nil {

@@ -124,7 +124,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 		if sweep.LowSpace {
 			sweep.CopyBytes = max(s.CopyBytes, 0)
 		}
-		due = due || sweep.LowSpace != p.rules.Low()
+		due = due || sweep.LowSpace != p.rules.Low() || purgesDue(&p.purges, now)
 	case due && s.Low && s.CopyBytes < int64(limits.CopyBytes):
 		// In cluster version 3, a sweep cannot skip the copying of values, so the whole sweep waits if it would copy too much.
 		err = p.readRetained(func(r *retained.Reader) (err error) {

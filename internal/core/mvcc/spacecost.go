@@ -32,6 +32,9 @@ type Cost struct {
 	CopyBytes   int64 // an upper bound of the bytes of values that the command copies into retention rules
 }
 
+// rowsPerMark is about how many rows of a key's size the mark of its purge takes.
+const rowsPerMark = 3
+
 // deletionKind says what is written for a deleted key: how many rows, and whether a bucket's retention rule keeps a marker and
 // the old value. It does not affect the retention rules that administrators have set.
 type deletionKind struct {
@@ -83,6 +86,9 @@ func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 	case *command.Command_BucketWrite:
 		if r := op.BucketWrite; r.Operation == kvpb.BucketWriteRequest_PURGE {
 			k.key(r.Key, bucketPurge)
+			if capability.PurgeMarks.In(p.Roster) {
+				k.DeleteBytes += rowsPerMark * (int64(len(r.Key)) + rowBytes)
+			}
 		} else if r.Operation != kvpb.BucketWriteRequest_PUT {
 			k.key(r.Key, plainDelete)
 		}

@@ -73,6 +73,9 @@ func (m *Machine) trim(max int, bound int64) (more bool, err error) {
 		return false, err
 	}
 	defer view.Close()
+	if more, err = m.trimPurges(view, max, bound); more || err != nil {
+		return more, err
+	}
 	it := view.Scan(stored.AppendChangeKey(nil, m.trimmed, 0), stored.AppendChangeKey(nil, bound, 0), false)
 	defer it.Close()
 	var muts []store.Mutation

@@ -31,6 +31,7 @@ func CheckVersions(r *kvpb.VersionsRequest) error {
 
 // Versions returns the changes of a range, newest first. It lists the changes after the compacted revision first. Then it lists
 // the records as of the compacted revision, together with the versions that retention rules have kept. Event.last is not set.
+// A put whose value is hidden has Event.purged instead of the value.
 //
 // Apart from the events that it returns, a page costs at most a few passes over the keys of the range, however much was written
 // to other keys.
@@ -52,7 +53,7 @@ func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, e
 	defer view.Close()
 	defer compacted.Close()
 	v := &versionsPage{
-		p: p, r: r, src: p.current(view), limit: versionsPageMax, bytesLeft: p.m.limits.answerBytes,
+		p: p, r: r, src: p.current(view), marks: p.marks(view, 0), limit: versionsPageMax, bytesLeft: p.m.limits.answerBytes,
 		before: api.Position{Revision: p.Revision + 1},
 		resp:   &kvpb.VersionsResponse{Revision: p.Revision, Compacted: p.Compacted},
 	}
@@ -106,7 +107,8 @@ type versionsPage struct {
 	p         *Published
 	r         *kvpb.VersionsRequest
 	src       *pending.Source // reads the state as of p
-	before    api.Position    // the changes at and after this position have been handled
+	marks     *markReader
+	before    api.Position // the changes at and after this position have been handled
 	limit     int
 	bytesLeft int
 	resp      *kvpb.VersionsResponse
@@ -130,6 +132,15 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 		}
 		if v.r.KeysOnly {
 			kv.Value = nil
+		}
+		switch purge, err := v.marks.hiding(kv); {
+		case err != nil:
+			return err
+		case purge != 0 && kv == e.Kv:
+			e.Purged, kv.Value = true, nil
+		case purge != 0:
+			e.PrevKv = nil
+			continue
 		}
 		size += kv.DataBytes() + feature.KeyOverheadBytes
 	}

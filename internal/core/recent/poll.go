@@ -127,7 +127,7 @@ func (p *Poll) complete(s *mvcc.Published) (*kvpb.FeedResponse, error) {
 // stateBefore is the state of an event's key at the revision before, also if the
 // revision changes the key more than once; nil where it is compacted or there was none.
 func stateBefore(s *mvcc.Published, e *kvpb.Event) (*kvpb.KeyValue, error) {
-	resp, err := s.Range(&kvpb.RangeRequest{Key: e.Kv.Key, Revision: e.Kv.ModRevision - 1})
+	resp, err := s.Unhidden().Range(&kvpb.RangeRequest{Key: e.Kv.Key, Revision: e.Kv.ModRevision - 1})
 	switch {
 	case api.KindOf(err) == api.KindCompacted:
 		return nil, nil

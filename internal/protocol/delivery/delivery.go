@@ -22,6 +22,11 @@ const (
 	// HeaderPurged is a header in a node's answer to a fan-out's request for committed events (a poll of the feed). Its value is
 	// a revision before which values may have been both purged and compacted. The header is omitted if that revision is 0.
 	HeaderPurged = "Kv-Purged"
+	// HeaderHidden is a header in a node's answer to the poll of a fan-out, a gateway or a backup. Its value is the revision of the
+	// newest purge that hides values. For a new request, only a node can tell whether the events up to there may be returned.
+	HeaderHidden = "Kvorum-Hidden"
+	// HeaderForClient is a header of a fan-out's poll. With the value "true", the node refuses hidden values as it does for a client.
+	HeaderForClient = "Kvorum-For-Client"
 )
 
 // SubjectOffer carries an Offer to a node, as JSON.

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
@@ -79,6 +80,10 @@ func (j *judge) retained(n *node) {
 	page, err := p.Versions(&kvpb.VersionsRequest{Key: key, Limit: 50})
 	n.must(err)
 	for i, e := range page.Events {
+		if e.Type == kvpb.Event_PUT && e.Purged && i < len(all) {
+			j.hidden(n, e)
+			e.Kv.Value = all[i].Kv.Value
+		}
 		if i >= len(all) || e.Type != all[i].Type || !proto.Equal(e.Kv, all[i].Kv) {
 			j.w.fail("node %d has %v as version %d from the newest of the key %q", n.id, e, i, key)
 		}
@@ -94,6 +99,16 @@ func (j *judge) retained(n *node) {
 		}
 		j.readsAt(n, all[i])
 	}
+}
+
+// hidden checks that a node may list a put without its value: the key has been purged since, under the rules of version 11.
+func (j *judge) hidden(n *node, put *kvpb.Event) {
+	p := n.machine.Published()
+	inBucket := slices.ContainsFunc(j.w.buckets, func(b *bucketClients) bool { return bytes.HasPrefix(put.Kv.Key, []byte(b.dir)) })
+	if !capability.PurgeMarks.In(p.Roster) || len(put.Kv.Value) > 0 || !inBucket && put.Kv.ModRevision > j.purgedAt[string(put.Kv.Key)] {
+		j.w.fail("node %d has hidden the value of %v, which nobody has purged", n.id, put)
+	}
+	j.w.report.Hidden++
 }
 
 // mustRetain reports whether an event that has so many newer ones must be readable.

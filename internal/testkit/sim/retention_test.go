@@ -26,3 +26,21 @@ func TestRetention(t *testing.T) {
 		t.Errorf("the runs checked %d compacted versions, with %d snapshots and %d writes past a quota", all.Retained, all.Snapshots, all.OverQuota)
 	}
 }
+
+// Purges are applied before and after the upgrade to version 11, and a clock that jumps ends their delay.
+func TestPurgesOfBothVersionsInOneLog(t *testing.T) {
+	for seed := range uint64(20) {
+		o := sim.Draw(400+seed, 20_000)
+		o.Nodes, o.Upgrade, o.Retention, o.Late, o.Buckets, o.KeepRevisions = 3, sim.UpgradeAnyClock, 1, 1, 1, 2000
+		o.KV, o.Watchers, o.Leases, o.Locks, o.Members = 0, 0, 0, 0, 0
+		o.HarmMillis, o.Faults = 1000, sim.Weights{ClockJump: 4, Kill: 1, PowerCut: 1}
+		r, err := sim.Run(o)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, strings.Join(o.Flags(), " "))
+		}
+		if r.Hidden > 0 {
+			return
+		}
+	}
+	t.Error("no run has hidden a purged value")
+}

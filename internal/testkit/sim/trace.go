@@ -41,6 +41,7 @@ type Report struct {
 	PreferredCrashes, Handovers int
 	Compactions                 int
 	Retained                    int // compacted versions that the judge has checked
+	Hidden                      int // purged versions that it has found without their values
 	OverQuota                   int // writes that a quota has refused
 	Duplicates, BulkSteps       int // of a bucket: writes with a remembered duplicate id, and steps that deleted a range
 	WaitingPurges, LeaderSteps  int // first steps that were refused for another purge, and steps of removals that a leader proposed

@@ -444,7 +444,7 @@ type Event struct {
 	Sub           int64     `protobuf:"varint,4,opt,name=sub,proto3" json:"sub,omitempty"`         // place inside the revision, from 0
 	Last          bool      `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`       // no event of this revision follows, in the whole store
 	Expired       bool      `protobuf:"varint,6,opt,name=expired,proto3" json:"expired,omitempty"` // DELETE: its lease or its own time to live ran out
-	Purged        bool      `protobuf:"varint,7,opt,name=purged,proto3" json:"purged,omitempty"`   // DELETE: by a purge of the NATS KeyValue API
+	Purged        bool      `protobuf:"varint,7,opt,name=purged,proto3" json:"purged,omitempty"`   // DELETE: by a purge of the NATS KeyValue API. PUT, in kv.versions only: the value was purged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

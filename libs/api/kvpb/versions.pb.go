@@ -329,7 +329,7 @@ type PurgeResponse struct {
 	Purged   int64                  `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"` // versions
 	Next     []byte                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`      // not empty: the range is not finished; repeat the request from this key
 	// Not 0: earlier values may remain readable in the uncompacted history, until a compaction
-	// to this revision.
+	// to this revision. From cluster version 11 on, that is for at most a minute.
 	CompactTo     int64 `protobuf:"varint,4,opt,name=compact_to,json=compactTo,proto3" json:"compact_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

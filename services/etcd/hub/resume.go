@@ -53,9 +53,9 @@ func (w *watch) skipCompacted(ctx context.Context, compacted int64) (next int64,
 		return w.next, false
 	}
 	defer h.reads.Release()
-	page, err := h.source.Page(ctx, &kvpb.FeedRequest{
+	page, err := w.ask(ctx, &kvpb.FeedRequest{
 		After: position.Wire(api.End(w.next - 1)), Key: []byte(w.key), RangeEnd: []byte(w.end), MaxBytes: 1,
-	})
+	}, w.next)
 	switch kind := api.KindOf(err); {
 	case err != nil:
 		return w.next, kind != "" && !kind.Retryable()

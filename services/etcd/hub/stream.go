@@ -164,7 +164,7 @@ func (s *Stream) Watch(ctx context.Context, id int64, spec Spec) error {
 		return nil
 	}
 	now := h.now()
-	w := &watch{id: id, stream: s, users: spec.Users, next: spec.From, notify: spec.Notify, fragment: spec.Fragment,
+	w := &watch{id: id, stream: s, users: spec.Users, next: spec.From, notify: spec.Notify, fragment: spec.Fragment, created: now,
 		scope: scope{key: spec.Key, end: spec.End, prev: spec.PrevKV, noPut: spec.NoPut, noDelete: spec.NoDelete}}
 	if w.resume = w.next; w.next == 0 {
 		w.next, w.resume = now+1, now

@@ -27,7 +27,8 @@ type watch struct {
 	heard  bool   // something since the last interval
 	users  uint64 // see Spec
 
-	fragment bool // see Spec
+	fragment bool  // see Spec
+	created  int64 // the newest revision when the watch was created; see Hider
 
 	after api.Position // as far as it has read the history
 	retry wait.Backoff // see wait
@@ -131,6 +132,9 @@ func (w *watch) join() (m Message, done bool) {
 	if compacted = max(compacted, h.compact); w.next < compacted {
 		return Message{Kind: Canceled, Compacted: compacted}, false
 	}
+	if w.mustAskStore() {
+		return m, false
+	}
 	// What others were given may have states that are compacted now.
 	cut := w.prev && w.next == compacted
 	if o := h.handouts.find(&w.scope, w.next); o != nil && !cut {
@@ -191,6 +195,11 @@ func (w *watch) read(ctx context.Context) Message {
 func (w *watch) failed(ctx context.Context, err error) Message {
 	switch e, _ := errors.AsType[*api.Error](err); api.KindOf(err) {
 	case api.KindCompacted:
+		if api.IsPurged(err) { // with a reason, because the range has changed and the watch cannot resume
+			m := w.cancel("kvorum: the watch would return a purged value: list the range again")
+			m.Compacted = e.Compacted
+			return m
+		}
 		return Message{Kind: Canceled, Compacted: e.Compacted}
 	case api.KindTooLarge: // the next event does not fit through a leaf link
 		return w.cancel("kvorum: " + e.Message)
@@ -228,12 +237,12 @@ func (w *watch) page(ctx context.Context, after api.Position, next int64) (*kvpb
 		After: position.Wire(after),
 		Key:   []byte(w.key), RangeEnd: []byte(w.end), PrevKv: w.prev, MaxBytes: int64(h.page()),
 	}
-	page, err := h.source.Page(ctx, request)
+	page, err := w.ask(ctx, request, next)
 	// Only a node that is behind is asked to wait. Any other would wait for the next event of a quiet
 	// range, and all late watches of the stream would wait with it.
 	if err == nil && !position.From(page.Through).After(after) {
 		request.WaitMillis = readWaitMillis
-		page, err = h.source.Page(ctx, request)
+		page, err = w.ask(ctx, request, next)
 	}
 	if err != nil {
 		return nil, err

@@ -86,6 +86,9 @@ func (view *historyView) choose(v *page.Visit, of int64, current version) (err e
 	if view.Of, before, err = storedChange(v.Ctx, v.Client, view.Key, of); err != nil {
 		return err
 	}
+	if view.Of.Purged {
+		return nil
+	}
 	if before != nil {
 		view.Before = new(display.Compare(view.Key, before.content(), view.Of.content()))
 	}
@@ -110,7 +113,7 @@ func putBack(v *page.Visit, current version) (done bool, err error) {
 	old, _, err := storedChange(v.Ctx, v.Client, v.Query("key"), revision)
 	if err != nil {
 		return false, err
-	} else if old.Deleted || old.Revision != revision {
+	} else if old.Deleted || old.Purged || old.Revision != revision {
 		return false, page.BadRequest("That revision did not write a value of this key, or is no longer stored.")
 	}
 	if (current.Ephemeral() || old.Ephemeral()) && v.R.PostFormValue("include-ephemeral") == "" {

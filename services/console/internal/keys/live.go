@@ -21,7 +21,7 @@ import (
 type change struct {
 	Key          string
 	Position     api.Position
-	What         string // created, changed, deleted or expired
+	What         string // created, changed, deleted, expired, or purged for a put whose value was purged
 	Shown        display.Preview
 	At           time.Time // zero for a revision without a time
 	Author, Note string
@@ -214,6 +214,8 @@ func appendChanges(list []change, events []*kvpb.Event) []change {
 			c.What = "expired"
 		case e.GetType() == kvpb.Event_DELETE:
 			c.What = "deleted"
+		case e.GetPurged():
+			c.What = "purged"
 		case kv.GetCreateRevision() == kv.GetModRevision():
 			c.What = "created"
 		}

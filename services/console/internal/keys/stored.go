@@ -70,5 +70,5 @@ func storedChange(ctx context.Context, c *client.Client, key string, at int64) (
 }
 
 func versionOf(e client.Event) version {
-	return version{KeyValue: e.KV, Revision: e.Position.Revision, Deleted: e.Delete, Expired: e.Expired, Shown: display.PreviewOf(e.KV.Value)}
+	return version{KeyValue: e.KV, Revision: e.Position.Revision, Deleted: e.Delete, Expired: e.Expired, Purged: e.Purged, Shown: display.PreviewOf(e.KV.Value)}
 }

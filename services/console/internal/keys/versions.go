@@ -11,6 +11,7 @@ type version struct {
 	Revision        int64
 	Deleted         bool
 	Expired         bool
+	Purged          bool // a put whose value was purged
 	Shown           display.Preview
 }
 

@@ -32,7 +32,7 @@ func loadPurge(v *page.Visit, f *page.FormView) error {
 		return cmp.Or(err, page.NotFound("No versions are stored."))
 	}
 	f.Figure("Last change", "revision "+display.Count(plan.Last.Revision))
-	if plan.CompactTo == 0 {
+	if plan.CompactTo == 0 || plan.Hides {
 		f.Omit(compactField.Name)
 	} else {
 		f.Notes = append(f.Notes, "The history still has earlier values. To remove them, the history of all keys must be compacted to revision "+
@@ -63,7 +63,7 @@ func purgedKeys(v *page.Visit, f *page.FormView) (client.Span, error) {
 func commitPurge(v *page.Visit, f *page.FormView, plan *purge.Plan) error {
 	ctx, cancel := v.Prolonged()
 	defer cancel()
-	r, err := plan.Commit(ctx, v.Client, f.Has(compactField.Name))
+	r, err := plan.Commit(ctx, v.Client, f.Has(compactField.Name) && !plan.Hides)
 	switch {
 	case errors.Is(err, purge.ErrNeedsCompaction):
 		return &page.Error{
@@ -76,6 +76,10 @@ func commitPurge(v *page.Visit, f *page.FormView, plan *purge.Plan) error {
 		return &page.Error{Status: page.ErrorOf(err).Status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: page.Cause(err), Lasts: true}
 	}
 	f.Done = "Purged " + display.Many(r.Purged, "retained version", "retained versions")
+	if r.CompactTo != 0 {
+		f.Done += ". Within a minute, the earlier values can no longer be read."
+		return nil
+	}
 	if plan.CompactTo != 0 {
 		f.Done += ", and compacted the history to revision " + display.Count(plan.CompactTo)
 	}

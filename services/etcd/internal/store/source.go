@@ -6,7 +6,10 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/feed"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -19,17 +22,35 @@ type source struct {
 	log *slog.Logger
 	// following is the connection for the watch hub's own long polls. It names the hub to the nodes, so that they keep the events
 	// that the hub still needs across a compaction.
-	following feed.Conn
+	following *following
 }
 
 var (
-	_ hub.Passer  = source{}
+	_ hub.Hider   = source{}
 	_ hub.Resumer = source{}
 )
 
+// following is a connection that records delivery.HeaderHidden.
+type following struct {
+	feed.Conn
+	hidden delivery.Highest
+}
+
+// RequestMsgWithContext implements feed.Conn.
+func (f *following) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	reply, err := f.Conn.RequestMsgWithContext(ctx, m)
+	if err == nil {
+		f.hidden.Observe(reply.Header.Get(delivery.HeaderHidden))
+	}
+	return reply, err
+}
+
+// Hidden implements hub.Hider. A value that is too high, as after the store was replaced, only makes watches read from the nodes.
+func (s source) Hidden() int64 { return s.following.hidden.Load() }
+
 // NewHub returns the hub of the gateway's watches, which is reset when the store is replaced. Call it once.
 func (s *Store) NewHub(log *slog.Logger) *hub.Hub {
-	watches := hub.New(source{Store: s, log: log, following: feed.Named(s.Client, "gateway "+rand.Text())}, log)
+	watches := hub.New(source{Store: s, log: log, following: &following{Conn: feed.Named(s.Client, "gateway "+rand.Text())}}, log)
 	s.id.log = log
 	s.id.watches.Store(watches)
 	return watches

@@ -63,6 +63,7 @@ type Poll struct {
 	Principal string
 	Follower  string // the name under which the sender wants compacted history kept, if any
 	Own       bool   // the node polls on its own behalf
+	ForClient bool   // a fan-out polls to answer a client's request for history
 }
 
 // Request is the request that carries a poll.
@@ -154,6 +155,9 @@ func (f *Feed) Serve(r Poll, answer func(*kvpb.FeedResponse)) {
 		resp = p.Unpurged(resp, now)
 		if err == nil && resp == nil {
 			resp, err = p.StoredIn(now, func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return f.stored(r, now, q) })
+		}
+		if err == nil && (r.ForClient || !r.follows(now.Judge)) {
+			err = now.CheckEvents(resp.Events)
 		}
 		if err == nil && r.Class == FanOut && !f.Barrier(f.ctx, now) {
 			err = errFeedStops

@@ -24,6 +24,12 @@ func (r Poll) followerName(users *auth.View) string {
 	return ""
 }
 
+// follows reports whether a poll's sender follows the store: it is a fan-out, the node itself, or has a followerName. Neither a
+// compaction nor a purge may stop it, because watches and backups depend on it.
+func (r Poll) follows(users *auth.View) bool {
+	return r.Class == FanOut || r.Own || r.followerName(users) != ""
+}
+
 // RecordPosition records how far a poll's sender has read, if that is a fan-out, a gateway or a backup.
 func (f *Feed) RecordPosition(r Poll) {
 	if name := r.followerName(f.State().Judge); name != "" {

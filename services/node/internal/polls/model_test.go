@@ -31,15 +31,19 @@ import (
 type proof = func(p *mvcc.Published, key, end []byte, after api.Position) (bool, error)
 
 // After any writes, compactions, restarts, snapshots and restores, a resumed watch gets exactly the events that a watch without an
-// interruption has got, or it ends as compacted. It resumes if its range has not changed and the node should have a proof.
+// interruption has got, or it ends as compacted. It resumes if its range has not changed and the node should have a proof. It gets no
+// value that was purged a minute ago, and a purge ends it only for such a value.
 func TestResumedWatchesAgainstModel(t *testing.T) {
-	rng, proven := testseed.New(t), 0
+	rng, proven, hidden := testseed.New(t), 0, 0
 	for range testseed.Runs(20, 200) {
 		m := newModel(t, rng, nil)
 		if err := m.run(); err != nil {
 			t.Fatalf("%v, after:\n%s", err, strings.Join(m.story, "\n"))
 		}
-		proven += m.proven
+		proven, hidden = proven+m.proven, hidden+m.hidden
+	}
+	if hidden == 0 {
+		t.Error("no watch had to be refused a purged value")
 	}
 	if proven < 100 {
 		t.Errorf("only %d watches had to resume across a compaction", proven)
@@ -87,6 +91,10 @@ type model struct {
 	leader modelReplica
 	backup []*kvpb.BackupPage // nil: none
 
+	waited   time.Duration         // how far the clock is ahead of one second for each entry
+	purgedAt map[*kvpb.Event]int64 // when the values of puts were purged
+	hidden   int                   // how many watches had to be refused a purged value
+
 	node    modelReplica
 	dir     string
 	files   [][]byte // every version of the node's followers.DeletesFile, after an empty one
@@ -113,7 +121,7 @@ var (
 )
 
 func newModel(t *testing.T, rng *rand.Rand, fault func(proof) proof) *model {
-	m := &model{t: t, rng: rng, fault: fault, dir: t.TempDir(), files: [][]byte{nil}}
+	m := &model{t: t, rng: rng, fault: fault, dir: t.TempDir(), files: [][]byte{nil}, purgedAt: map[*kvpb.Event]int64{}}
 	m.leader, m.node = m.open(memstore.New(nil), 0), m.open(memstore.New(nil), 0)
 	m.start()
 	founders := &command.Roster{Version: 1, Members: []*command.Member{{Id: 1, Name: "a", Incarnation: rng.Uint64()}}, Voters: []uint64{1}}
@@ -142,8 +150,10 @@ func pick[T any](m *model, choices ...T) T { return choices[m.rng.IntN(len(choic
 func (m *model) run() error {
 	for range 60 {
 		switch n := m.rng.IntN(100); {
-		case n < 45:
+		case n < 42:
 			m.write()
+		case n < 47:
+			m.wait()
 		case n < 60:
 			m.compact()
 		case n < 75:
@@ -220,22 +230,26 @@ func (m *model) compact() {
 // commit applies an entry on the leader. The node applies it in catchUp.
 func (m *model) commit(commands ...*command.Command) {
 	index := m.state().Index + 1
-	m.log = append(m.log, mvcc.Entry{Index: index, Term: 1, Time: 1e18 + int64(index)*int64(time.Second), Commands: commands})
-	m.events = append(m.events, m.apply(m.leader, m.log[len(m.log)-1])...)
+	m.log = append(m.log, mvcc.Entry{Index: index, Term: 1, Time: 1e18 + int64(index)*int64(time.Second) + int64(m.waited), Commands: commands})
+	applied := m.apply(m.leader, m.log[len(m.log)-1])
+	m.events = append(m.events, applied.Events...)
+	for i, c := range commands {
+		m.recordPurge(c, applied.Results[0][i])
+	}
 }
 
-func (m *model) apply(r modelReplica, e mvcc.Entry) []*kvpb.Event {
+func (m *model) apply(r modelReplica, e mvcc.Entry) *mvcc.Applied {
 	e.Commands = slices.Clone(e.Commands)
 	for i, c := range e.Commands {
 		e.Commands[i] = proto.CloneOf(c)
 	}
-	return must.In(m.t).Get(r.Apply([]mvcc.Entry{e})).Events
+	return must.In(m.t).Get(r.Apply([]mvcc.Entry{e}))
 }
 
 func (m *model) catchUp() {
 	for _, e := range m.log {
 		if e.Index > m.node.Published().Index {
-			applied := m.apply(m.node, e)
+			applied := m.apply(m.node, e).Events
 			p := m.node.Published()
 			m.feed.Add(applied, p.Revision, p.Compacted, p.Unlisted.Revision)
 		}

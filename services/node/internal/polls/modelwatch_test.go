@@ -3,6 +3,7 @@ package polls
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -82,10 +83,14 @@ func (m *model) judge(w *modelWatch) error {
 		seen--
 	}
 	var want []string
-	changed, exists := false, false // from seen up to the compacted revision, and at that revision
+	mayBeHidden, hiddenFrom := false, math.MaxInt // hiddenFrom is the index in want of the first value that must be hidden
+	changed, exists := false, false               // from seen up to the compacted revision, and at that revision
 	for _, e := range m.eventsOf(w) {
 		kv, deleted := e.GetKv(), e.GetType() == kvpb.Event_DELETE
 		if position.Of(e).After(w.after) {
+			if mayBeHidden = mayBeHidden || m.purgedFor(e) >= purgeDelay; m.purgedFor(e) >= purgeDeadline {
+				hiddenFrom = min(hiddenFrom, len(want))
+			}
 			want = append(want, describeEvent(deleted, kv.GetModRevision(), kv.GetKey(), kv.GetValue()))
 		}
 		if kv.GetModRevision() <= compacted {
@@ -98,8 +103,13 @@ func (m *model) judge(w *modelWatch) error {
 	if behind && provable {
 		m.proven++
 	}
+	if !behind && hiddenFrom < len(want) {
+		m.hidden++
+	}
 	switch {
-	case w.compacted && (!behind || provable):
+	case len(w.got) > hiddenFrom:
+		return fmt.Errorf("gets %q, but the value of %q was purged", w.got, want[hiddenFrom])
+	case w.compacted && (!behind || provable) && !mayBeHidden:
 		return fmt.Errorf("ends as compacted, but must get %q", want)
 	case !w.compacted && behind && sawLost:
 		return fmt.Errorf("gets %q, but has seen a revision that a restore has lost", w.got)

@@ -27,11 +27,10 @@ func (f *Feed) stored(r Poll, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.Event
 	return page, err
 }
 
-// read returns a page of the history. Compacted events are returned only to fan-outs, to the node itself, and to senders that have
-// a followerName.
+// read returns a page of the history. Compacted events are returned only to those who follow the store.
 func (f *Feed) read(r Poll, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	history := p.Events
-	if r.Class == FanOut || r.Own || r.followerName(p.Judge) != "" {
+	if r.follows(p.Judge) {
 		history = func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return f.Compacted(p, q) }
 	}
 	var err error

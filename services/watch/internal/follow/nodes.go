@@ -3,7 +3,6 @@ package follow
 import (
 	"context"
 	"errors"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
@@ -17,9 +16,9 @@ import (
 // Fail. A new replica then starts without the old one's events in memory, position and cached permissions.
 type Nodes struct {
 	*nats.Conn
-	Fail   func(error)
-	uid    atomic.Pointer[[]string] // the cluster UID as a header's value; nil while the nodes send none
-	purged atomic.Int64
+	Fail           func(error)
+	uid            atomic.Pointer[[]string] // the cluster UID as a header's value; nil while the nodes send none
+	purged, hidden delivery.Highest
 }
 
 var errNoUID = errors.New("the node does not know the cluster's UID yet")
@@ -43,7 +42,7 @@ func (c withHeader) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*na
 	return c.nodes.RequestMsgWithContext(ctx, m)
 }
 
-// Checked returns a reply if it comes from this store, and an error otherwise. It also records the reply's delivery.HeaderPurged.
+// Checked returns a reply if it comes from this store, and an error otherwise. It also records the reply's headers about purges.
 func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 	if err != nil {
 		return nil, err
@@ -51,17 +50,16 @@ func (n *Nodes) Checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 	if err := n.Check(reply.Header.Get(api.HeaderClusterUID)); err != nil {
 		return nil, api.Errorf(api.KindUnavailable, "%v", err)
 	}
-	if text := reply.Header.Get(delivery.HeaderPurged); text != "" {
-		purged, _ := strconv.ParseInt(text, 10, 64) // nodes send only numbers
-		for known := n.Purged(); purged > known; known = n.Purged() {
-			n.purged.CompareAndSwap(known, purged)
-		}
-	}
+	n.purged.Observe(reply.Header.Get(delivery.HeaderPurged))
+	n.hidden.Observe(reply.Header.Get(delivery.HeaderHidden))
 	return reply, nil
 }
 
 // Purged returns the highest delivery.HeaderPurged of all replies.
 func (n *Nodes) Purged() int64 { return n.purged.Load() }
+
+// Hidden returns the highest delivery.HeaderHidden of all replies.
+func (n *Nodes) Hidden() int64 { return n.hidden.Load() }
 
 // Check returns an error unless a message with this cluster UID belongs to the store. It adopts the first UID that it sees. If it
 // later sees a different UID, it stops the fan-out's replica by calling Fail.

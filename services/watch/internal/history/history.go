@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/feed"
+	"github.com/kvorum/kvorum/internal/protocol/delivery"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/watch/internal/follow"
@@ -45,17 +46,21 @@ func (q *Server) history(s *fanout.Snapshot, req *request) (proto.Message, error
 	if err != nil || question == nil {
 		return answer, err
 	}
-	if page := q.largeEvent.get(question.Request); page != nil {
+	if page := q.largeEvent.get(question.Request); page != nil && !s.MayHaveHidden(page.Events) {
 		return question.Answer(page)
 	}
 	ctx, cancel := q.storeLimit.Apply(q.ctx, follow.Timeout)
 	defer cancel()
-	page, err := feed.Ask(ctx, q.Nodes, feed.SubjectAny, question.Request)
+	nodes := q.Nodes.With(delivery.HeaderForClient)
+	page, err := feed.Ask(ctx, nodes, feed.SubjectAny, question.Request)
+	if api.IsPurged(err) {
+		return nil, err
+	}
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.KindCompacted {
 		return nil, question.Compacted(e.Compacted)
 	}
 	if err != nil || question.Behind(page) {
-		if page, err = feed.Ask(ctx, q.Nodes, feed.SubjectLeader, question.Request); err != nil {
+		if page, err = feed.Ask(ctx, nodes, feed.SubjectLeader, question.Request); err != nil {
 			return nil, err
 		}
 	}

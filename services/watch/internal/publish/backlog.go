@@ -54,5 +54,5 @@ func (p *Streamer) Snapshot(ctx context.Context) (*fanout.Snapshot, error) {
 	for b := range p.backlogs.Range {
 		s = fanout.Delayed(s, b.(*backlog).position())
 	}
-	return fanout.WithoutPurged(s, p.Nodes.Purged()), nil
+	return fanout.WithoutHidden(fanout.WithoutPurged(s, p.Nodes.Purged()), p.Nodes.Hidden()), nil
 }

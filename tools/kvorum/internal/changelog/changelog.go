@@ -22,7 +22,7 @@ const absent = "-"
 // Row is a change as tab-separated cells. cell formats a value.
 func Row(e client.Event, cell func([]byte) string) string {
 	value := absent
-	if !e.Delete {
+	if !e.Delete && !e.Purged {
 		value = cell(e.KV.Value)
 	}
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%s",
@@ -60,6 +60,9 @@ func Patch(e client.Event, width int) string {
 			fmt.Fprintln(&b, line)
 		}
 	}
+	if e.Purged {
+		return b.String() + "The value was purged.\n"
+	}
 	var before []byte
 	from, to := noFile, noFile
 	if e.Prev != nil {
@@ -88,13 +91,15 @@ func Patch(e client.Event, width int) string {
 	return b.String()
 }
 
-// Kind returns put, delete or expire.
+// Kind returns put, delete or expire, or purged for a put whose value was purged.
 func Kind(e client.Event) string {
 	switch {
 	case e.Expired:
 		return "expire"
 	case e.Delete:
 		return "delete"
+	case e.Purged:
+		return "purged"
 	}
 	return "put"
 }

@@ -123,7 +123,7 @@ func (s *Session) PrintEvent(e client.Event) error {
 // EventLine formats an event as one line that begins with lead.
 func EventLine(s *Session, lead string, e client.Event) string {
 	head := lead + " " + changelog.Kind(e) + " " + KeyText(e.KV.Key)
-	if e.Delete {
+	if e.Delete || e.Purged {
 		return head
 	}
 	return s.Fit(head, e.KV.Value)

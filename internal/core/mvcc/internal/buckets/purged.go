@@ -28,7 +28,7 @@ func purgedBy(c *command.Command, resp proto.Message, members *command.Roster) (
 	case *command.Command_BucketDelete:
 		// Until the last step, a transaction can still read keys that the deletion has not reached.
 		key, end := bucket.Range(op.BucketDelete.Bucket)
-		return feature.Purged{Key: key, End: end}, len(step.GetNext()) == 0
+		return feature.Purged{Key: key, End: end, KeepsHistory: true}, len(step.GetNext()) == 0
 	}
 	return feature.Purged{}, false
 }
@@ -48,5 +48,5 @@ func purgedByStep(r *kvpb.BucketPurgeRequest, next []byte) feature.Purged {
 	if keyspace.Unbounded(end) { // as an end, "\x00" would mean unbounded; but here it is a real bound from the request, which selects nothing
 		end = key
 	}
-	return feature.Purged{Key: key, End: end, Match: filter.Match}
+	return feature.Purged{Key: key, End: end, Match: filter.Match, Filter: r.Filter, Before: r.Before}
 }

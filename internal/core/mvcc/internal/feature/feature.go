@@ -27,7 +27,7 @@ type Definition struct {
 	// remembered with a message id, so that a retry can succeed.
 	Temporary func(error) bool
 	// Purges, if not nil, returns the keys whose values a successful command of the feature has purged, or
-	// false. The state machine then removes those values from the remembered replies.
+	// false. The state machine then removes those values from the remembered replies, and hides them in the history.
 	Purges func(c *command.Command, resp proto.Message, members *command.Roster) (Purged, bool)
 	// Backup is the feature's own part of a backup, after the keys. It is nil if there is none.
 	Backup Backup

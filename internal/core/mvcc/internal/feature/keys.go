@@ -28,6 +28,11 @@ func CheckKeys(key, end []byte) *api.Error {
 type Purged struct {
 	Key, End []byte                // a range, as in a request
 	Match    func(key []byte) bool // selects keys of the range; nil selects all of them
+
+	// These say which values are hidden in the history:
+	Filter       []byte // the bucket's filter that Match applies, if any
+	Before       int64  // only those of earlier revisions; 0 for all
+	KeepsHistory bool   // none, because the command is a deletion that can be reverted
 }
 
 // Contains reports whether a key is selected.

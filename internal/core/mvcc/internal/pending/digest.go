@@ -25,6 +25,8 @@ import (
 //	'E', 'N'                                       see stored.ElapsedKey
 //	'F'                                            see package dedup
 //	'B', 'H', 'U'                                  see packages buckets, retention and journal
+//	'x' | 2 x (length 4 | bytes)                   the state key and the row of a stored.PurgeMark
+//	'y' | length 4 | bytes                         the row of stored.Purges
 //	'D' | length 4 | key
 //	'X' | length 4 | key                           its time had run out
 //	'Z' | length 4 | key                           purged

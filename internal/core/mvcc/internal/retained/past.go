@@ -17,6 +17,21 @@ func (r *Reader) Previous(key []byte, revision int64) (*Version, error) {
 	return nil, nil
 }
 
+// Keeps reports whether any retention rule has the value that a key got in a revision, and that has since been replaced.
+func (r *Reader) Keeps(key []byte, revision int64) (bool, error) {
+	for _, rule := range r.Rules.Covering(nil, key) {
+		l, err := r.list(rule, key)
+		if err != nil {
+			return false, err
+		}
+		v, err := r.newest(l, func(v *Version) bool { return v.Mod <= revision })
+		if err != nil || (v != nil && v.Mod == revision && !v.Deleted) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
 // containing returns the rules that cover all keys of a range.
 func (s *Rules) containing(keys keyspace.Range) (rules []*Rule) {
 	for _, rule := range s.Covering(nil, keys.Lower) {

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/journal"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -34,6 +35,7 @@ type Snapshot struct {
 	TS       store.TS
 	Revision int64
 	Newest   bool
+	Purged   bool            // a later purge hides values, which this state may have
 	Roster   *command.Roster // as of View
 	Term     uint64          // the Raft term of the newest state
 	// Count counts the keys.
@@ -120,6 +122,9 @@ func (s *Source) begin(q *BackupQuery, first *kvpb.BackupPage) error {
 	}
 	if q.ask.WithoutKeys {
 		return nil
+	}
+	if state.Purged { // only the first page is refused, so that no purge ends a running backup
+		return api.Errorf(api.KindCompacted, "values have been purged since revision %d: back up a newer revision", state.Revision)
 	}
 	first.Gaps = roster.Gaps(s.Roster)
 	if q.head.Count, err = state.Count(); err == nil {

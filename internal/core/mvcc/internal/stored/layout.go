@@ -28,6 +28,7 @@ import (
 //	'J' | number 8, or nothing                       package journal
 //	'b' | name                                       package buckets
 //	'q', 'Q'                                         package quotas
+//	'x', 'X', 'y'                                    marks of purges: purge.go
 //	'm'                                              meta
 //
 // Every row that a command writes has the command's TS. A record that several commands of an entry share has the TS of the last
@@ -46,6 +47,9 @@ const (
 	PrefixRoster     = 'g'
 	PrefixAuth       = 'u'
 	PrefixMeta       = 'm'
+	PrefixPurge      = 'x'
+	PrefixPurgeIndex = 'X'
+	PrefixPurges     = 'y'
 )
 
 // RecordBytes is the approximate size limit of a row that holds the changes of several revisions, or several remembered message

@@ -43,7 +43,11 @@ func DiffCommand() *command.Command {
 			}
 			defer ephemeral.Report(s)
 			differs := false
-			err = command.Each(changeset.Diff(ctx, c, span, revisions[0], revisions[1], ephemeral.Skip), 0, func(c changeset.Change) error {
+			purged := func(warning string) {
+				differs = true
+				s.Warn(warning)
+			}
+			err = command.Each(changeset.Diff(ctx, c, span, revisions[0], revisions[1], ephemeral.Skip, purged), 0, func(c changeset.Change) error {
 				differs = true
 				return printChanges(s, c)
 			})

@@ -31,11 +31,11 @@ func RetainCommand() *command.Command {
 	return &command.Command{
 		Name: "retain", Args: "[PREFIX]", Summary: "keep earlier versions of keys beyond compaction", Most: 1, Flags: fs,
 		Example: "kvorum retain /app/ --versions 20 --for 90d\n" +
-			"kvorum retain /app/password --purge --compact",
+			"kvorum retain /app/password --purge",
 		Details: "Without flags, lists the rules, or those that overlap PREFIX. Where rules overlap, a version is kept while any of\n" +
 			"them keeps it. Changing rules and purging need the role root.\n\n" +
-			"After a purge, the earlier values cannot be read. If the history still has one, the purge needs --compact, and\n" +
-			"otherwise fails and changes nothing.\n\n" +
+			"Within a minute of a purge, the earlier values cannot be read, and with --compact at once. Before cluster version 11,\n" +
+			"a purge needs --compact if the history still has such a value, and otherwise fails and changes nothing.\n\n" +
 			"PREFIX must contain a name and no wildcard, unless you add --any-prefix. A rule for /app/config covers that key, and\n" +
 			"all others that begin with it.",
 		Run: func(ctx context.Context, s *command.Session, args []string) error {
@@ -149,6 +149,9 @@ func purgeVersions(ctx context.Context, s *command.Session, c *client.Client, wh
 	res, err := plan.Commit(ctx, c, compact)
 	if err != nil {
 		return err
+	}
+	if res.CompactTo != 0 {
+		s.Logf("the history returns the earlier values for up to a minute")
 	}
 	var mistaken error
 	if res.Purged == 0 && plan.Last == (api.Position{}) && (what.Report(ctx, s, suggest.Versions(c)) || compact) {
