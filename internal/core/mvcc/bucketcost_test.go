@@ -73,6 +73,25 @@ func TestListingsIgnoreKeysOutsideTheirFilters(t *testing.T) {
 	}
 }
 
+func TestLeadingWildcardCostsItsFolders(t *testing.T) {
+	const folders, keysEach = 200, 100
+	b := newBucketMachine(t, defaultLimits)
+	b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 2}}`))
+	for i := range folders {
+		b.writeKeys(kvpb.BucketWriteRequest_PUT, fmt.Sprintf("/a/%03d/%03d-%%02d", i, i), keysEach)
+	}
+	// These have head rows, which the scan must neither miss nor report twice.
+	b.writeKeys(kvpb.BucketWriteRequest_PUT, "/a/050/050-%02d", keysEach)
+	b.writeKeys(kvpb.BucketWriteRequest_DELETE, "/a/15%d/100-50", 3)
+	keys, count, rows := b.list(&kvpb.BucketEntriesRequest{LastOnly: true}, "/a/*/100-50", 1)
+	if want := []string{"/a/100/100-50", "/a/150/100-50", "/a/151/100-50", "/a/152/100-50"}; !slices.Equal(keys, want) || count != 4 {
+		t.Errorf("the entries are %q with a count of %d, want %q", keys, count, want)
+	}
+	if rows > folders*keysEach/3 {
+		t.Errorf("%d folders of %d keys cost %d rows", folders, keysEach, rows)
+	}
+}
+
 func TestLargePrefixCostsWhatItReturns(t *testing.T) {
 	const n = 4000
 	b := newBucketMachine(t, defaultLimits)

@@ -154,6 +154,8 @@ type listScan struct {
 	// misses counts the keys that Match has rejected, and seekTo is the last result of Span.Seek. See miss.
 	misses int
 	seekTo []byte
+	// seeks counts the seeks so far. Until it reaches trusted, the scan seeks at the first miss.
+	seeks, trusted int
 }
 
 // newScan returns a scan that only counts. A query without spans gets one for all keys of the rule.
@@ -227,13 +229,15 @@ func (s *listScan) run() (*indexScan, error) {
 // advance continues the scan. budget is about how many keys' version lists it may read. It reports whether all spans are
 // finished.
 func (s *listScan) advance(budget int64) (done bool, err error) {
+	lists := listMerger{r: s.r, rule: s.rule}
+	defer lists.close()
 	for len(s.spans) > 0 && budget > 0 && err == nil {
 		span := s.spans[0]
 		keys := s.keys(span).Intersect(keyspace.Range{Lower: s.from})
 		s.from = nil
 		budget--
 		markers := markerReader{r: s.r, upper: keys.Upper}
-		err = s.r.lists(s.rule, keys, true, func(l *list) (bool, error) {
+		lists.fn = func(l *list) (bool, error) {
 			if s.q.Match != nil && !s.q.Match(l.key) {
 				s.from = s.miss(span, l.key)
 			} else {
@@ -249,9 +253,11 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 				s.from = append(bytes.Clone(l.key), 0)
 			}
 			return s.from == nil, nil // a seek or the end of the budget ends this scan of the span
-		})
+		}
+		err = lists.scan(keys, true)
 		markers.close()
 		if s.from == nil {
+			lists.close()
 			s.spans = s.spans[1:]
 		}
 		if err == nil && budget%checkEvery == 0 {
@@ -266,12 +272,28 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 // A seek costs as much as passing many keys, so miss waits until the scan has spent that much on keys that the seek
 // would have skipped. At the 32nd miss, it only asks where the next selected key can be. If the scan is still before
 // that key at the 64th miss, it seeks there.
+//
+// Keys usually have a regular structure. So each such seek doubles the number of seeks that the scan may make in all without
+// waiting. Once it has made them, it waits again. Seeks that were in vain thus cost no more than those before them.
 func (s *listScan) miss(span Span, key []byte) []byte {
+	if span.Seek == nil {
+		return nil
+	}
+	if s.seeks < s.trusted {
+		s.seekTo = span.Seek(key)
+		if bytes.Compare(key, s.seekTo) >= 0 {
+			return nil
+		}
+		s.seeks++
+		return s.seekTo
+	}
 	s.misses++
-	if span.Seek == nil || s.misses%seekAfter != 0 {
+	if s.misses%seekAfter != 0 {
 		return nil
 	}
 	if bytes.Compare(key, s.seekTo) < 0 {
+		s.seeks++
+		s.trusted = 2 * s.seeks
 		return s.seekTo
 	}
 	s.seekTo = span.Seek(key)

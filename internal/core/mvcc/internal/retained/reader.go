@@ -147,32 +147,9 @@ func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err e
 // withLive is set, it also reads the live records, and includes the keys that have a live record but no head row. Only a Writer
 // may keep a list after fn has returned.
 func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*list) (bool, error)) error {
-	keys = keys.Intersect(rule.keys())
-	if keys.Empty() {
-		return nil
-	}
-	if keys.Single() {
-		read := r.list
-		if withLive {
-			read = r.fullList
-		}
-		l, err := read(rule, keys.Lower)
-		if err == nil && (l.live != nil || l.head != head{}) {
-			_, err = fn(l)
-		}
-		return err
-	}
-	heads := headKeys(rule.id, keys)
-	m := listMerger{r: r, rule: rule, heads: r.rows.scan(heads.Lower, heads.Upper), fn: fn}
-	defer m.heads.close()
-	m.more = m.heads.next()
-	if withLive {
-		if err := r.live.Scan(keys.Lower, keys.End(), m.through); err != nil || m.stopped {
-			return err
-		}
-	}
-	_, err := m.through(nil)
-	return err
+	m := listMerger{r: r, rule: rule, fn: fn}
+	defer m.close()
+	return m.scan(keys, withLive)
 }
 
 // listMerger joins two sequences that are sorted by key: a retention rule's head rows, which describe each key's retained
@@ -190,6 +167,46 @@ type listMerger struct {
 	calls   int   // how often fn has been called
 	stopped bool  // fn has returned false
 	current *list // the list that was reported last
+}
+
+// scan is Reader.lists. It may be called again for a later part of the same range, after the last key that fn has got.
+func (m *listMerger) scan(keys keyspace.Range, withLive bool) error {
+	keys = keys.Intersect(m.rule.keys())
+	if keys.Empty() {
+		return nil
+	}
+	if keys.Single() {
+		read := m.r.list
+		if withLive {
+			read = m.r.fullList
+		}
+		l, err := read(m.rule, keys.Lower)
+		if err == nil && (l.live != nil || l.head != head{}) {
+			_, err = m.fn(l)
+		}
+		return err
+	}
+	// Most keys of a bucket have no head row, so the cursor of an earlier call is usually not behind.
+	if heads := headKeys(m.rule.id, keys); m.heads == nil || (m.more && bytes.Compare(m.heads.key, heads.Lower) < 0) {
+		m.close()
+		m.heads = m.r.rows.scan(heads.Lower, heads.Upper)
+		m.more = m.heads.next()
+	}
+	m.stopped = false
+	if withLive {
+		if err := m.r.live.Scan(keys.Lower, keys.End(), m.through); err != nil || m.stopped {
+			return err
+		}
+	}
+	_, err := m.through(nil)
+	return err
+}
+
+func (m *listMerger) close() {
+	if m.heads != nil {
+		m.heads.close()
+		m.heads = nil
+	}
 }
 
 // newList returns an empty list of versions. It reuses the memory of the previous list, except in a Writer, which may keep lists.
