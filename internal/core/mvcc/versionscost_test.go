@@ -42,6 +42,26 @@ func TestPagesOfCompactedVersionsShareTheirPasses(t *testing.T) {
 	}
 }
 
+func TestFirstPagesOfCompactedVersionsShareOnePass(t *testing.T) {
+	cost := func(keys int) int {
+		f := newRetentionFixture(t)
+		f.putScattered(keys)
+		f.compact()
+		first, err := f.Published().Versions(scatteredVersions())
+		must(t, err)
+		allVersions(t, f.Published(), scatteredVersions()) // another client reads all pages
+		return f.cost(func() {
+			again, err := f.Published().Versions(scatteredVersions())
+			if err != nil || len(again.Events) != 10 || again.String() != first.String() {
+				t.Fatalf("got %v (%v), want %v", again, err, first)
+			}
+		})
+	}
+	if few, many := cost(100), cost(1000); few != many {
+		t.Errorf("the first page costs %d rows among few keys, and %d among many", few, many)
+	}
+}
+
 // The pages after a change must be those that a node without a cached listing returns.
 func TestCachedListingFollowsTheState(t *testing.T) {
 	const keys = 100

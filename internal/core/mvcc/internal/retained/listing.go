@@ -49,6 +49,7 @@ type Listing struct {
 	More      bool         // older versions were left out
 	Rewritten bool         // a record of the range is not the first version of its key
 	Bytes     int          // the memory of Refs
+	Read      int          // the records and lists that were read to find the newest version of each key
 }
 
 // From returns the references that are before a position.
@@ -68,7 +69,7 @@ func (r *Reader) List(records *Reader, q ListQuery) (*Listing, error) {
 	s := &selection{q: q, Before: q.Before, floor: api.End(q.After)}
 	err := records.Records(q.Key, q.End, func(rec *Version) (bool, error) {
 		s.Rewritten = s.Rewritten || rec.Version > 1
-		s.read++
+		s.Read++
 		s.offer(rec)
 		return true, nil
 	})
@@ -78,7 +79,7 @@ func (r *Reader) List(records *Reader, q ListQuery) (*Listing, error) {
 	keys := keyspace.Of(q.Key, q.End)
 	for _, rule := range r.Rules.overlapping(keys) {
 		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
-			s.read++
+			s.Read++
 			v, err := r.newest(l, func(v *Version) bool { return q.Before.After(v.Position()) })
 			if v != nil {
 				s.offer(v)
@@ -155,7 +156,6 @@ type selection struct {
 	q     ListQuery
 	floor api.Position // all versions after it are in Refs, and no others
 
-	read           int // the records and lists that the first round has read
 	firstRoundDone bool
 	kept           int // the length of Refs after the last trim
 }
@@ -176,7 +176,7 @@ func (s *selection) offer(v *Version) bool {
 
 // exceeds reports whether so many references with this size are more than ListQuery.Bytes allows.
 func (s *selection) exceeds(refs, bytes int) bool {
-	return bytes > s.q.Bytes || (s.firstRoundDone && refs > s.read)
+	return bytes > s.q.Bytes || (s.firstRoundDone && refs > s.Read)
 }
 
 // trim sorts the references, and drops the oldest ones that the query has no room for. Among the copies of a version, the live

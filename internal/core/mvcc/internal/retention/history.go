@@ -130,17 +130,18 @@ type VersionsQuery struct {
 
 // Versions adds to page the versions up to the compacted revision, newest first. records reads the keys as of that revision.
 //
-// Finding the newest versions takes a pass over the keys of the range. For a request that continues within the compacted history,
-// that pass also lists the versions of further pages, which then find them in cache.
+// Finding the newest versions takes a pass over the keys of the range, because no index has them in the order of revisions. For
+// a request that continues within the compacted history, that pass also lists the versions of further pages, which then find them
+// in cache. A first page lists only its own versions, which later requests for it find in cache until the next compaction.
 func (h History) Versions(records *retained.Reader, cache *Listings, q VersionsQuery, resp *kvpb.VersionsResponse, page Page) error {
 	r := q.Request
 	ask := retained.ListQuery{Key: r.Key, End: r.RangeEnd, Before: q.Before, After: r.AfterRevision, Least: q.Limit + 1}
+	id := listingID{key: string(r.Key), end: string(r.RangeEnd), after: r.AfterRevision, compacted: h.Compacted}
 	if q.Before.Revision <= h.Compacted {
 		ask.Bytes = cache.listingBytes()
 	} else {
-		ask.Before = api.Position{Revision: h.Compacted + 1}
+		ask.Before, id.firstPage = api.Position{Revision: h.Compacted + 1}, q.Limit
 	}
-	id := listingID{key: string(r.Key), end: string(r.RangeEnd), after: r.AfterRevision, compacted: h.Compacted}
 	for {
 		l := cache.take(id, q.Index, ask.Before)
 		if l == nil {
@@ -151,7 +152,7 @@ func (h History) Versions(records *retained.Reader, cache *Listings, q VersionsQ
 			l = &listing{Listing: found, id: id, index: q.Index}
 		}
 		if err := h.addVersions(records, l.From(ask.Before), r, resp, page); err != nil || resp.More {
-			if len(l.Refs) > 2*ask.Least {
+			if len(l.Refs) > 2*ask.Least || (id.firstPage > 0 && l.Read > 2*ask.Least) {
 				cache.put(l)
 			}
 			return err

@@ -28,6 +28,7 @@ type Listings struct {
 type listingID struct {
 	key, end         string
 	after, compacted int64
+	firstPage        int // the limit of a first page; 0 for further pages
 }
 
 type listing struct {
