@@ -22,8 +22,8 @@ func RenewTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.tt
 // counts as 0. Another value, or a sum beyond 64 bits, is ErrBadRequest. Add needs the permissions to read and write the key, and
 // cluster version 10.
 //
-// The key expires when it would have without the addition: WithTTL applies only to a key that has no time to live. RenewTTL and
-// WithLease apply to any key. Before cluster version 11, each addition starts the time to live again.
+// The key expires when it would have without the addition: WithTTL applies only to a key without a time to live or a lease.
+// RenewTTL and WithLease apply to any key, and replace either. Before cluster version 11, each addition starts the time to live again.
 //
 // The addition takes effect at most once. After ErrTimeout its outcome is unknown: to repeat it safely, use MsgID.
 func (c *Client) Add(ctx context.Context, key string, amount int64, opts ...WriteOption) (int64, error) {

@@ -38,15 +38,15 @@ func checkAddition(r *kvpb.PutRequest, size *int) *api.Error {
 	return nil
 }
 
-// keepsDeadline reports whether an addition leaves its key's time to live running, from capability.AdditionsKeepDeadlines on. Its
-// own ttl then has no effect. With ignore_lease or own_ttl, it starts the time to live again, as any other put does.
+// keepsDeadline reports whether an addition leaves its key's lease or time to live alone, from capability.AdditionsKeepDeadlines on.
+// Its own ttl then has no effect. With a lease, ignore_lease or own_ttl, it does what any other put with those options does.
 func keepsDeadline(r *kvpb.PutRequest, prev *stored.Record) bool {
-	return prev.TTL != 0 && r.Lease == 0 && !r.IgnoreLease && r.OwnTtlMillis == 0
+	return (prev.TTL != 0 || prev.Lease != 0) && r.Lease == 0 && !r.IgnoreLease && r.OwnTtlMillis == 0
 }
 
-// newCounter returns the time to live and the ownership of a key that an addition creates. The KeyValue API has no additions, so
-// such a key belongs to its bucket as if it had been created through it.
-func (b *batch) newCounter(r *kvpb.PutRequest) (ttlMillis int64, o ownership) {
+// counterTTL returns the time to live and the ownership of a key that an addition creates, or gives a new time to live. The KeyValue
+// API has no additions, so such a key is treated as if it had been written through its bucket.
+func (b *batch) counterTTL(r *kvpb.PutRequest) (ttlMillis int64, o ownership) {
 	owner := b.m.features.ownerOf(r.Key)
 	if owner == nil || r.Lease != 0 || r.OwnTtlMillis == bucket.NoExpiry {
 		return r.TtlMillis, ownership{owned: owner != nil}

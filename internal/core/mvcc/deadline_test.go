@@ -78,6 +78,32 @@ func TestCounterBelongsToItsBucket(t *testing.T) {
 	}
 }
 
+func TestExpiryAfterAnAdditionToAnExistingKey(t *testing.T) {
+	type expiry struct{ lease, ttl, own int64 }
+	for _, c := range []struct {
+		put, add string
+		want     expiry
+	}{
+		{`lease: 7`, `ttl_millis: 500`, expiry{lease: 7}},
+		{`lease: 7`, `ttl_millis: 500 own_ttl_millis: 500`, expiry{ttl: 500, own: 500}}, // as any put with a time to live
+		{``, ``, expiry{}},
+		{``, `ttl_millis: 500`, expiry{ttl: 500, own: 500}},
+		{``, `ttl_millis: 9000`, expiry{ttl: 2000, own: 9000}},
+		{`ttl_millis: 500`, `ttl_millis: 9000 own_ttl_millis: 9000`, expiry{ttl: 2000, own: 9000}},
+	} {
+		f := deadlineFixture(t)
+		f.script(`lease_grant {id: 7 ttl_millis: 5000}`, `bucket_set {name: "b" settings {history: 1 ttl_millis: 2000}}`,
+			`put {key: "/b/n" value: "1" `+c.put+`}`, `put {key: "/b/n" add: 1 `+c.add+`}`)
+		if kv := f.get("/b/n", 0); (expiry{kv.Lease, kv.TtlMillis, kv.OwnTtlMillis}) != c.want {
+			t.Errorf("%q, then %q: the key is %v, want %+v", c.put, c.add, kv, c.want)
+		}
+		f.script(`lease_revoke {id: 7}`)
+		if gone := f.get("/b/n", 0) == nil; gone != (c.want.lease != 0) {
+			t.Errorf("%q, then %q: the key has ended with the lease: %t", c.put, c.add, gone)
+		}
+	}
+}
+
 func TestCounterKeepsItsTimerWhenTheBucketChanges(t *testing.T) {
 	f := deadlineFixture(t)
 	f.script(`bucket_set {name: "b" settings {history: 1 ttl_millis: 2000}}`, `put {key: "/b/n" add: 1}`, `put {key: "/b/n" add: 1}`,

@@ -17,8 +17,10 @@ func (m *model) add(r *kvpb.PutRequest, old, kv *kvpb.KeyValue) (err *api.Error)
 	case !capability.AdditionsKeepDeadlines.In(m.roster):
 	case old.GetTtlMillis() != 0 && !r.IgnoreLease && r.Lease|r.OwnTtlMillis == 0:
 		kv.TtlMillis, kv.OwnTtlMillis, m.timerOf[kv] = old.TtlMillis, old.OwnTtlMillis, m.generation(old)
-	case old == nil && in != nil:
-		kv.BucketOwned, kv.OwnTtlMillis = true, cmp.Or(r.OwnTtlMillis, r.TtlMillis)
+	case old.GetLease() != 0 && r.Lease|r.OwnTtlMillis == 0:
+		kv.Lease, kv.TtlMillis, kv.OwnTtlMillis = old.Lease, 0, old.OwnTtlMillis
+	case in != nil && (old == nil || r.TtlMillis != 0):
+		kv.BucketOwned, kv.OwnTtlMillis = old == nil || old.BucketOwned, cmp.Or(r.OwnTtlMillis, r.TtlMillis)
 		ofBucket := in.bucket.Settings.TtlMillis
 		if ofBucket != 0 && r.Lease == 0 && r.OwnTtlMillis >= 0 && (r.TtlMillis == 0 || r.TtlMillis > ofBucket) {
 			kv.TtlMillis = ofBucket

@@ -70,9 +70,9 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, o ownership) (*k
 	if r.Add != nil && capability.AdditionsKeepDeadlines.In(b.roster) {
 		switch keepsTimer = keepsDeadline(r, &prev); {
 		case keepsTimer:
-			rec.TTL, o.ttlMillis = prev.TTL, prev.OwnTTL
-		case !exists:
-			rec.TTL, o = b.newCounter(r)
+			rec.Lease, rec.TTL, o.ttlMillis = prev.Lease, prev.TTL, prev.OwnTTL
+		case !exists || r.TtlMillis != 0:
+			rec.TTL, o = b.counterTTL(r)
 		}
 	}
 	var sum []byte

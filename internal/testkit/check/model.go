@@ -130,8 +130,9 @@ func (r *run) put(q *kvpb.PutRequest) (*kvpb.PutResponse, error) {
 		kv.Lease, kv.TtlMillis = old.GetLease(), old.GetTtlMillis()
 	}
 	if q.Add != nil {
-		if from := r.t.deadlinesKeptFrom; from != 0 && rev >= from && old.GetTtlMillis() != 0 && q.Lease == 0 && q.OwnTtlMillis == 0 {
-			kv.TtlMillis = old.TtlMillis
+		expires := old.GetTtlMillis() != 0 || old.GetLease() != 0
+		if from := r.t.deadlinesKeptFrom; from != 0 && rev >= from && expires && q.Lease == 0 && q.OwnTtlMillis == 0 {
+			kv.Lease, kv.TtlMillis = old.Lease, old.TtlMillis
 		}
 		var err error
 		if kv.Value, err = sum(q, old); err != nil {

@@ -891,8 +891,11 @@ type PutRequest struct {
 	// ttl_millis, or at least ttl_millis, which must then be given.
 	OwnTtlMillis int64 `protobuf:"varint,9,opt,name=own_ttl_millis,json=ownTtlMillis,proto3" json:"own_ttl_millis,omitempty"`
 	// From cluster version 10 on: adds this amount to the key's value, a decimal integer. A missing
-	// key counts as 0. The key keeps its lease or time to live, unless the request has one.
-	// Not with value, ignore_value or prev_kv.
+	// key counts as 0. Not with value, ignore_value or prev_kv.
+	// From version 11 on, the key keeps its lease and its deadline: ttl_millis applies only to a key
+	// that has neither, unless own_ttl_millis is given too. A bucket's time to live caps it.
+	// In version 10, the time to live starts again, and ttl_millis applies to any key.
+	// lease applies to any key in both.
 	Add *int64 `protobuf:"varint,10,opt,name=add,proto3,oneof" json:"add,omitempty"`
 	// With add: the lowest sum for a negative amount, and the highest for a positive one.
 	Bound         *int64 `protobuf:"varint,11,opt,name=bound,proto3,oneof" json:"bound,omitempty"`

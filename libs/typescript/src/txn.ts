@@ -25,7 +25,7 @@ export interface Lifetime {
 }
 
 /**
- * The key of an addition expires when it would have without it: ttl applies only to a key that has none.
+ * The key of an addition expires when it would have without it: ttl applies only to a key with no TTL or lease.
  * Before cluster version 11, each addition starts the ttl again.
  */
 export interface Addition extends Lifetime {

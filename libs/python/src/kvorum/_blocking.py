@@ -278,8 +278,8 @@ class Client:
         """Adds to a key's value, a decimal integer, and returns the sum. A missing key counts as 0.
 
         Raises CompareFailed if a negative amount would take the sum below `bound`, or a positive one above it.
-        The key expires when it would have without the addition: `ttl` applies only to a key that has none, unless
-        `renew` starts it again. Before cluster version 11, each addition does that.
+        The key expires when it would have without the addition: `ttl` applies only to a key with no TTL or lease,
+        unless `renew` starts it again. Before cluster version 11, each addition does that.
         """
         operation = Add(key, amount, bound, ttl=ttl, renew=renew, lease=lease)
         return self._run(lambda session: _store.add(session, operation, note))

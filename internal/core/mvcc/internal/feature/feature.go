@@ -96,7 +96,7 @@ type CompactionObserver interface {
 type Owner interface {
 	// Claims reports whether the feature owns a key that is being created by an addition or by a put with bucket_owned.
 	Claims(key []byte) bool
-	// TTL returns the time to live of a new key that the feature claims, given the one that the request asks for. 0 means none.
+	// TTL returns the time to live of a key that the feature claims, given the one that the request asks for. 0 means none.
 	TTL(key []byte, askedMillis int64) int64
 }
 
