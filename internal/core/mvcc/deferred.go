@@ -267,7 +267,7 @@ func (p *parts) deleteKey(i *stored.Item) error {
 	if err != nil {
 		return err
 	}
-	key := b.Arena.Clone(i.Key)
+	key := b.Keys.Clone(i.Key)
 	if err := b.attach(key, rec.Lease, 0); err != nil { // detaches the key from its lease, if it has one
 		return err
 	}
@@ -376,6 +376,18 @@ func (p *parts) spill() error {
 	if b.unwrittenBytes() < b.m.limits.spillBytes {
 		return nil
 	}
+	if err := b.spill(); err != nil {
+		return err
+	}
+	for _, o := range b.m.features.observers {
+		o.Spilled(b.Rows.View)
+	}
+	return nil
+}
+
+// spill writes the batch's rows to the store, with those that detach keys from their leases, and gives b.Rows a view that has them.
+// The current command must be a delete that can no longer fail.
+func (b *batch) spill() error {
 	b.Muts = b.Rows.KeepFinal(b.Muts)
 	if err := b.writeRows(); err != nil {
 		return err
@@ -384,15 +396,11 @@ func (p *parts) spill() error {
 	if err != nil {
 		return err
 	}
-	b.spilled = append(b.spilled, view)
-	b.Rows.View = view
-	for _, o := range b.m.features.observers {
-		o.Spilled(view)
-	}
+	b.spilled, b.Rows.View = append(b.spilled, view), view
 	return nil
 }
 
-// close releases what the features have opened for the batch, and the views that parts.spill has opened.
+// close releases what the features have opened for the batch, and the views that batch.spill has opened.
 func (b *batch) close() {
 	b.m.features.closeBatch()
 	for _, view := range b.spilled {

@@ -107,15 +107,16 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		if err != nil {
 			return false, err
 		}
-		if err := b.deleteOne(r, resp, b.Arena.Clone(i.Key), rec); err != nil {
+		if err := b.deleteOne(r, resp, b.Keys.Clone(i.Key), rec); err != nil {
 			return false, err
 		}
 		change := b.Changes[len(b.Changes)-1]
 		change.Forgotten = tombstone
 		change.Was = b.Records.One() // spares the features a lookup of the deleted record
 		*change.Was = rec.WithoutValue()
-		if b.deferred.single && capability.LargeDeletes.In(b.roster) { // nothing can refuse such a delete any more
-			return true, b.boundRows()
+		final := b.deferred.single && capability.LargeDeletes.In(b.roster) // nothing can refuse such a delete any more
+		if final && b.unwrittenBytes() > b.m.limits.batchRowBytes {
+			return true, b.spill()
 		}
 		return true, nil
 	})

@@ -63,6 +63,8 @@ func (b *Batch) Rollback() {
 type Output struct {
 	Muts  []store.Mutation // at most one per state key and TS
 	Arena Arena            // never reused, so that mutations, events and results can refer to its memory
+	// Keys has the keys that a scan deletes. They outlive their rows, and in Arena they would keep the blocks with those rows in memory.
+	Keys Arena
 }
 
 // Delete adds the deletion of a key, whose record was prev, to the current command.
