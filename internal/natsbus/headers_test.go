@@ -24,15 +24,20 @@ func TestCheckHeaders(t *testing.T) {
 		"":                             nil,
 		"A: b\r\nA: c\r\nEmpty: \r\n":  nil,
 		"A:b\r\nB:c\r\n":               nil,
-		"A:  b \r\n":                   nil,
+		"A:     b \r\n":                nil,
 		" Kv-If-Revision: 0\r\n":       errHeaderName,
 		"kv-if-revision : 0\r\n":       errHeaderName,
 		"A: b\nsee https://ci\r\n":     errHeaderName,
 		"A: b\nc\r\n":                  errHeaderLine,
-		"A: b\n\nc\r\n":                errHeaderRest,
-		"A: b\r\n\r\nKv-Add: 1\r\n":    errHeaderRest,
-		"\r\nKv-If-Revision: 0\r\n":    errHeaderRest,
-		"A:b\r\nB:c\n\nd\r\nC:ttl\r\n": errHeaderRest,
+		"A: b\n\nc\r\n":                errHeaderLine,
+		"A: b\r\n\r\nKv-Add: 1\r\n":    errHeaderLine,
+		"\r\nKv-If-Revision: 0\r\n":    errHeaderLine,
+		"A:b\r\nB:c\n\nd\r\nC:ttl\r\n": errHeaderLine,
+		"A: b\n:c\r\n":                 errHeaderLine,
+
+		// Each bare line feed is a byte shorter than nats.go would encode it, so the size does not show the hidden line.
+		strings.Repeat("key: value\n", 22) + "\nKv-If-Revision: 0\r\n": errHeaderLine,
+		strings.Repeat("key: value\n", 50) + "\nKv-If-Revision: 0\r\n": errHeaderLine,
 	} {
 		block := "NATS/1.0\r\n" + lines + "\r\n"
 		must.In(t).Get(fmt.Fprintf(raw, "HPUB kv.get.x _INBOX.r %d %d\r\n%sv\r\n", len(block), len(block)+1, block))

@@ -181,7 +181,7 @@ func Within(d time.Duration, f func()) bool {
 // Connect opens a connection inside the process as one of the internal users.
 func (e *Server) Connect(user, name string) (*nats.Conn, error) {
 	nc, err := nats.Connect("",
-		nats.InProcessServer(e.NATS),
+		nats.InProcessServer(strictHeaders{e.NATS}),
 		nats.UserInfo(user, e.Password),
 		nats.Name(name),
 		nats.Timeout(ConnectWithin),
