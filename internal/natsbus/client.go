@@ -50,7 +50,8 @@ type ClientConfig struct {
 	AllowPlain bool
 	RouteTLS   *tls.Config
 	// AllowAnonymous admits every client that Login takes for anonymous. Otherwise such a client must connect from a loopback
-	// address, or have a verified certificate or a token of the secret.
+	// address, or have a verified certificate or a token of the secret. At the WebSocket port, loopback counts only if all of
+	// Doors.Origins are on loopback too.
 	AllowAnonymous bool
 	// MaxSubscriptions bounds those of one connection or leaf link; 0 is the constant of that name.
 	MaxSubscriptions int
@@ -181,7 +182,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 	if b.logins == nil {
 		b.logins, err = logins.New(logins.Config{
 			Listening: cfg.Listen != "", AllowAnonymous: cfg.AllowAnonymous, Password: password, Secrets: secrets,
-			InboxPrefixes: cfg.InboxPrefixes, MaxControlLineBytes: MaxControlLineBytes, Login: cfg.Login,
+			InboxPrefixes: cfg.InboxPrefixes, MaxControlLineBytes: MaxControlLineBytes, Login: cfg.Login, OnlyLocalPages: cfg.Doors.onlyLocalPages(),
 		}, cmp.Or(b.max, MaxConnections))
 		if err != nil {
 			return nil, err

@@ -25,7 +25,7 @@ func stoppingPair(t *testing.T, user string) (stops, stays *ClientBus, puts chan
 		if user == "" {
 			cfg.Login = nil
 		}
-		cfg.Doors.Leaf, cfg.Doors.Websocket = ports[0], ports[1]
+		cfg.Doors = Doors{Leaf: ports[0], Websocket: ports[1], Origins: []string{localPage}}
 		return startClient(t, cfg)
 	}
 	stops = start("a")

@@ -53,6 +53,14 @@ func (d *Doors) CheckOrigins() error {
 	return nil
 }
 
+// onlyLocalPages reports whether there are Origins, and all of them are on the browser's own machine.
+func (d *Doors) onlyLocalPages() bool {
+	return len(d.Origins) > 0 && !slices.ContainsFunc(d.Origins, func(origin string) bool {
+		u, err := url.Parse(origin)
+		return err != nil || (u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback())
+	})
+}
+
 // check validates the settings, and fails if a listener cannot be opened. The NATS server would only log such a failure.
 func (d *Doors) check() error {
 	if err := cmp.Or(d.CheckOrigins(), d.CheckLeafMaxPayload()); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -48,7 +49,7 @@ func TestWebsockets(t *testing.T) {
 func TestDoorsWithTLS(t *testing.T) {
 	w := testkit.NewWorld(t)
 	cfg := clientConfig("a", "127.0.0.1:0")
-	cfg.Doors, cfg.AllowPlain = Doors{Websocket: "127.0.0.1:0", Leaf: harness.FreePorts(t, 1)[0]}, true
+	cfg.Doors, cfg.AllowPlain = Doors{Websocket: "127.0.0.1:0", Origins: []string{localPage}, Leaf: harness.FreePorts(t, 1)[0]}, true
 	var err error
 	cfg.TLS, err = w.Source(certs.Node, "a").ServerConfig()
 	must.OK(t, err)
@@ -152,5 +153,40 @@ func TestMachinesAddressesAreAllowedOrigins(t *testing.T) {
 		if origin := "http://" + net.JoinHostPort(host, "8222"); !slices.Contains(allowed, origin) {
 			t.Errorf("%s is not among %v", origin, allowed)
 		}
+	}
+}
+
+const localPage = "http://localhost:5173"
+
+// The server hides most headers of proxies. So protected mode admits WebSocket clients only where all pages are local.
+func TestProtectedModeAtTheWebSocketPort(t *testing.T) {
+	proxies := []http.Header{{"X-Forwarded-For": {"192.0.2.1, 192.0.2.2"}}, {"X-Forwarded-For": {"192.0.2.1:4711"}}, {"Forwarded": {"for=192.0.2.1"}}}
+	start := func(allowAnonymous bool, origins ...string) (dial func(http.Header) string) {
+		cfg := clientConfig("a", "127.0.0.1:0")
+		cfg.Doors, cfg.AllowAnonymous = Doors{Websocket: "127.0.0.1:0", Origins: origins}, allowAnonymous
+		b := startClient(t, cfg)
+		return func(h http.Header) string {
+			nc, err := nats.Connect(b.WebsocketURL(), nats.WebSocketConnectionHeaders(h), nats.Timeout(waittest.Timeout))
+			if err != nil {
+				return err.Error()
+			}
+			nc.Close()
+			return "admitted"
+		}
+	}
+	for _, origins := range [][]string{nil, {"https://app.example.com"}, {localPage, "https://localhost.example.com"}} {
+		dial := start(false, origins...)
+		for _, h := range proxies {
+			if got := dial(h); !strings.Contains(got, "may be behind a proxy") {
+				t.Errorf("origins %v, %v: %s", origins, h, got)
+			}
+		}
+	}
+	must.Equal(t, start(true)(proxies[0]), "admitted")
+
+	local := start(false, localPage, "http://127.0.0.1:8080", "http://[::1]")
+	must.Equal(t, local(http.Header{"Origin": {localPage}}), "admitted")
+	if got := local(http.Header{"X-Forwarded-For": {"192.0.2.1"}}); !strings.Contains(got, "admits only loopback clients") {
+		t.Errorf("a client that is known to be forwarded: %s", got)
 	}
 }

@@ -110,7 +110,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		if i >= o.Nodes {
 			args = n.JoinArgs(c.URLs[:o.Nodes])
 		} else if o.Doors {
-			args = append(args, "--websocket-listen", c.Websockets[i], "--leaf-listen", c.Leafs[i])
+			args = append(args, "--websocket-listen", c.Websockets[i], "--websocket-origins", "http://localhost", "--leaf-listen", c.Leafs[i])
 		}
 		c.URLs = append(c.URLs, "nats://"+login+n.Listen)
 		c.Nodes = append(c.Nodes, newProcess(t, n.Name, filepath.Join(o.programs, "kvorum-node"), append(args, o.NodeFlags...), logs))

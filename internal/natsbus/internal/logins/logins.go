@@ -32,6 +32,7 @@ import (
 type Config struct {
 	Listening           bool   // if false, only the internal users are admitted
 	AllowAnonymous      bool   // see natsbus.ClientConfig
+	OnlyLocalPages      bool   // the WebSocket port serves development on this machine, so no proxy is expected before it
 	Password            string // the password of the internal users
 	Secrets             embedded.Secrets
 	InboxPrefixes       []string
@@ -133,9 +134,11 @@ func (l *Logins) Check(c server.ClientAuthentication) bool {
 	for range loginAttempts {
 		revision := l.revised()
 		client, err := l.ask(proof)
-		if err == nil && client.Principal == "" && !l.mayBeAnonymous(c, proof) {
-			l.refuseAnonymous(c, proof.Address)
-			break
+		if err == nil && client.Principal == "" {
+			if refusal := l.checkAnonymous(c, proof); refusal != nil {
+				l.refuseAnonymous(c, proof.Address, refusal)
+				break
+			}
 		}
 		in := false
 		if err == nil {

@@ -16,21 +16,33 @@ import (
 var errProtected = errors.New(usage.ProtectedMode + "authentication is disabled, so this node admits only loopback clients: " +
 	"run `kvorum auth enable --secret-file FILE`, or start the nodes with --allow-anonymous" + usage.ProtectedModeSuffix)
 
+var errProtectedWebSocket = errors.New(usage.ProtectedMode + "authentication is disabled, and a WebSocket client may be behind a proxy: " +
+	"run `kvorum auth enable --secret-file FILE`, or start the nodes with --allow-anonymous; " +
+	"for development, list only local pages in --websocket-origins, such as http://localhost:5173" + usage.ProtectedModeSuffix)
+
 // refusalDelay is how long a refused connection stays open. nats.js writes CONNECT and PING separately, and would report only a
 // broken pipe if the socket closed in between.
 const refusalDelay = 20 * time.Millisecond
 
-// mayBeAnonymous reports whether a client may have the full access that there is while authentication is disabled.
-func (l *Logins) mayBeAnonymous(c server.ClientAuthentication, proof Credentials) bool {
+// checkAnonymous returns an error unless a client may have the full access that there is while authentication is disabled.
+func (l *Logins) checkAnonymous(c server.ClientAuthentication, proof Credentials) error {
 	if l.cfg.AllowAnonymous || proof.Proven != "" {
-		return true
+		return nil
 	}
 	if state := c.GetTLSConnectionState(); state != nil && len(state.VerifiedChains) > 0 {
-		return true
+		return nil
 	}
-	// The sidecar of a service mesh connects from a loopback address too, but to the address of the pod.
 	socket := natsx.Socket(c)
-	return socket != nil && isLoopback(socket.RemoteAddr()) && isLoopback(socket.LocalAddr()) && !natsx.Forwarded(c)
+	websocket, forwarded := natsx.WebSocket(c)
+	switch {
+	// The sidecar of a service mesh connects from a loopback address too, but to the address of the pod.
+	case socket == nil || !isLoopback(socket.RemoteAddr()) || !isLoopback(socket.LocalAddr()) || forwarded:
+		return errProtected
+	// The server hides most of the headers by which a proxy is known.
+	case websocket && !l.cfg.OnlyLocalPages:
+		return errProtectedWebSocket
+	}
+	return nil
 }
 
 func isLoopback(address net.Addr) bool {
@@ -39,8 +51,8 @@ func isLoopback(address net.Addr) bool {
 }
 
 // refuseAnonymous tells a client, and now and then the log, why the client is not admitted.
-func (l *Logins) refuseAnonymous(c server.ClientAuthentication, address string) {
-	natsx.QueueError(c, errProtected)
-	l.protectedLog.Do(func() { l.srv.Warnf("refused the client at %s: %v", address, errProtected) })
+func (l *Logins) refuseAnonymous(c server.ClientAuthentication, address string, refusal error) {
+	natsx.QueueError(c, refusal)
+	l.protectedLog.Do(func() { l.srv.Warnf("refused the client at %s: %v", address, refusal) })
 	time.Sleep(refusalDelay)
 }

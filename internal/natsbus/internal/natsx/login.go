@@ -28,11 +28,13 @@ func Options(c server.ClientAuthentication) (opts server.ClientOpts) {
 	return opts
 }
 
-// Forwarded reports whether a client has opened a WebSocket with an address in X-Forwarded-For.
-func Forwarded(c server.ClientAuthentication) (forwarded bool) {
+// WebSocket reports whether a client has opened a WebSocket, and whether it has done so with a single IP address in X-Forwarded-For.
+// The server discards any other value of that header, and ignores Forwarded.
+func WebSocket(c server.ClientAuthentication) (websocket, forwarded bool) {
 	locked(c, func(client reflect.Value) {
 		ws := client.FieldByName("ws")
-		forwarded = !ws.IsNil() && *field[string](ws.Elem(), "clientIP") != ""
+		websocket = !ws.IsNil()
+		forwarded = websocket && *field[string](ws.Elem(), "clientIP") != ""
 	})
-	return forwarded
+	return websocket, forwarded
 }
