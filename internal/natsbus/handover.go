@@ -11,6 +11,7 @@ import (
 // package handover. It returns within a second. It does nothing if there is no such client or no other server. A second call
 // moves the clients that have made their first request since. This process must go on answering requests, and then call FinishHandover on the same goroutine.
 func (b *ClientBus) SendClientsAway() {
+	b.PacePlainWrites(nil) // the writes that wait in a socket would be lost with it
 	if b.Routes() == 0 {
 		return
 	}

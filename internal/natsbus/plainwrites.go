@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"context"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -16,6 +17,12 @@ import (
 // KeyValue API are known from its LocalRoute.
 func (b *ClientBus) CountNativePlainWrites(bytes func() int64) { b.logins.SetNativeBacklog(bytes) }
 
+// PacePlainWrites sets the function that returns when the plain writes of a principal are within its rate limits again. Its
+// publishers are paused until then. nil ends those pauses.
+func (b *ClientBus) PacePlainWrites(paidAt func(principal string) time.Time) {
+	b.logins.Connections.Publishers.SetPaidAt(paidAt)
+}
+
 // NotifyPlainWrite must be called for each plain write of the native API. It pauses the write's leaf link, if it has come over one,
 // while too many are unfinished.
 func (b *ClientBus) NotifyPlainWrite(principal string, h nats.Header) {
@@ -24,8 +31,8 @@ func (b *ClientBus) NotifyPlainWrite(principal string, h nats.Header) {
 
 // onPlain is called for each message without a reply subject that a local route gets.
 func (b *ClientBus) onPlain(account string) {
-	if _, leaf := AccountPrincipal(account); leaf {
-		b.logins.Connections.Publishers.LimitLeafs(b.server.NATS, account)
+	if principal, leaf := AccountPrincipal(account); leaf {
+		b.logins.Connections.Publishers.LimitLeafs(b.server.NATS, account, principal)
 	}
 }
 

@@ -33,3 +33,6 @@ func (b *Bucket) Take(n int) {
 		b.tokens -= float64(n)
 	}
 }
+
+// Debt returns by how many tokens the balance was negative at the last call of Wait or Take.
+func (b *Bucket) Debt() float64 { return max(0, -b.tokens) }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -38,14 +39,19 @@ const (
 	// keepAliveFor is how long keepAlive runs for a paused leaf link. It extends past the pause, because TCP may take as long
 	// again to resume, and the other server's PINGs are queued behind all the data that it has buffered.
 	keepAliveFor = 3 * leafPauseMax
+	// debtPauseMax bounds one pause of a client for its user's rate limit. One read follows, so the client sees some progress.
+	debtPauseMax = 8 * time.Second
+	// debtLingers is how long after the end of a debt a user's publishers stay known. They are about to make the next one.
+	debtLingers = time.Second
 )
 
 // Publishers pauses the senders of plain writes, which are writes without a reply subject, while the node has many
 // unfinished ones. Further writes then wait in the senders' sockets. They cannot be refused instead, because without a reply they
-// would be silently lost.
+// would be silently lost. It also pauses those of a user that is in debt, because its plain writes have exceeded its rate limits.
 type Publishers struct {
 	queueBytes int64
 	backlog    func() int64
+	paidAt     atomic.Pointer[func(principal string) time.Time]
 	paused     sync.Map // the ids of the paused connections
 	limited    sync.Map // the accounts for which pauseLeafs is running
 	keptAlive  sync.Map // a *context.CancelFunc for each leaf link for which keepAlive is running, by link id
@@ -65,20 +71,33 @@ func (p *Publishers) Paused(id uint64) bool {
 
 func (p *Publishers) exceeds(part int64) bool { return p.backlog() > p.queueBytes/part }
 
-// LimitLeafs pauses the leaf links of an account if too many writes without a reply subject are unfinished. It is called for each
-// message without a reply subject from those links, and does not block.
-func (p *Publishers) LimitLeafs(srv *server.Server, account string) {
-	if !p.exceeds(leafPart) {
+// SetPaidAt sets the function that returns when the debt of a principal ends or has ended, or the zero time. nil ends all debts.
+func (p *Publishers) SetPaidAt(paidAt func(principal string) time.Time) { p.paidAt.Store(&paidAt) }
+
+// owes reports whether the debt of a principal lasts longer than d, which may be negative.
+func (p *Publishers) owes(principal string, d time.Duration) bool {
+	paidAt := p.paidAt.Load()
+	if paidAt == nil || *paidAt == nil {
+		return false
+	}
+	end := (*paidAt)(principal)
+	return !end.IsZero() && time.Until(end) > d
+}
+
+// LimitLeafs pauses the leaf links of an account if too many writes without a reply subject are unfinished, or if its principal's
+// debt is worth a whole pause. It is called for each message without a reply subject from those links, and does not block.
+func (p *Publishers) LimitLeafs(srv *server.Server, account, principal string) {
+	if !p.exceeds(leafPart) && !p.owes(principal, leafPauseMax) {
 		return
 	}
 	if _, running := p.limited.LoadOrStore(account, nil); !running {
-		go p.pauseLeafs(srv, account)
+		go p.pauseLeafs(srv, account, principal)
 	}
 }
 
 // pauseLeafs pauses the leaf links of an account for at most leafPauseMax. If the backlog of unfinished writes is still too large
 // then, the links are not paused again until the backlog has shrunk.
-func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
+func (p *Publishers) pauseLeafs(srv *server.Server, account, principal string) {
 	defer p.limited.Delete(account)
 	links, err := srv.Leafz(&server.LeafzOptions{Account: account})
 	if err != nil {
@@ -96,12 +115,12 @@ func (p *Publishers) pauseLeafs(srv *server.Server, account string) {
 				go p.keepAlive(c)
 				natsx.PauseReading(c, func() bool {
 					time.Sleep(pollMin)
-					return p.exceeds(clientPart) && time.Now().Before(end)
+					return (p.exceeds(clientPart) || p.owes(principal, 0)) && time.Now().Before(end)
 				})
 			}()
 		}
 	}
-	for p.exceeds(leafPart) {
+	for p.exceeds(leafPart) || (p.owes(principal, leafPauseMax) && time.Now().Before(end)) {
 		time.Sleep(pollMin)
 	}
 }
@@ -131,24 +150,27 @@ func (p *Publishers) keepAlive(c server.ClientAuthentication) {
 // message was a native write without a reply subject, or if very many of its messages are unanswered.
 type Throttle struct {
 	all       *Publishers
-	id        uint64
+	client    server.ClientAuthentication
+	principal string
 	count     func() (received, delivered int64, subscriptions int)
 	lastRoute func() []byte
 
-	// These fields describe the client's traffic since the node last had no unfinished writes without a reply subject.
+	// These fields describe the client's traffic since the node last had no unfinished writes without a reply subject, and the
+	// client's user no debt.
 	counting                bool
 	balance, unanswered     int64 // balance is the number of messages from the client minus those to it
 	splitPlain, splitNative bool
 }
 
 // Of returns the Throttle for a client that is logging in.
-func (p *Publishers) Of(c server.ClientAuthentication) *Throttle {
-	return &Throttle{all: p, id: c.GetID(), count: natsx.Counters(c), lastRoute: natsx.LastRoute(c)}
+func (p *Publishers) Of(c server.ClientAuthentication, principal string) *Throttle {
+	return &Throttle{all: p, client: c, principal: principal, count: natsx.Counters(c), lastRoute: natsx.LastRoute(c)}
 }
 
-// publishes reports whether the node has a backlog of writes without a reply subject, and this client seems to add to it.
+// publishes reports whether the node has a backlog of writes without a reply subject or the user a debt, and this client seems to
+// add to that.
 func (c *Throttle) publishes(m natsx.Partial) bool {
-	if m.Failed() || c.all.backlog() == 0 {
+	if m.Failed() || (c.all.backlog() == 0 && !c.all.owes(c.principal, -debtLingers)) {
 		c.counting, c.unanswered, c.splitPlain, c.splitNative = false, 0, false, false
 		return false
 	}
@@ -173,6 +195,23 @@ func (c *Throttle) mustWait(m natsx.Partial) bool {
 	return c.all.exceeds(clientPart) && c.publishes(m)
 }
 
+// payDebt pauses a publisher while its user is in debt. That can go on for minutes, during which the client's PONGs are queued behind
+// its writes.
+func (c *Throttle) payDebt(m natsx.Partial) {
+	inDebt := func() bool { return c.all.owes(c.principal, 0) && c.publishes(m) }
+	if !inDebt() {
+		return
+	}
+	end := time.Now().Add(debtPauseMax)
+	natsx.WithoutPingLimit(c.client, func() {
+		if m.Size() > fair.LargeBytes {
+			m.Without(func() { c.pause(func() bool { return c.all.owes(c.principal, 0) && time.Now().Before(end) }) })
+		} else {
+			c.pause(func() bool { return inDebt() && time.Now().Before(end) })
+		}
+	})
+}
+
 // await waits until the connection may be read, and returns the maximum size of the next read.
 func (c *Throttle) await(m natsx.Partial) (bytesMax int) {
 	if !c.publishes(m) {
@@ -192,8 +231,9 @@ func (c *Throttle) await(m natsx.Partial) (bytesMax int) {
 // pause blocks as long as the function while returns true. It polls at random times, so that paused clients resume one after
 // another.
 func (c *Throttle) pause(while func() bool) {
-	c.all.paused.Store(c.id, nil)
-	defer c.all.paused.Delete(c.id)
+	id := c.client.GetID()
+	c.all.paused.Store(id, nil)
+	defer c.all.paused.Delete(id)
 	for while() {
 		time.Sleep(pollMin + rand.N(pollMax))
 	}

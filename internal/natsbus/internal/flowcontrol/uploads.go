@@ -93,6 +93,9 @@ func (c *uploader) beforeRead(m natsx.Partial) (bytesMax int) {
 	if m.Failed() && c.replies != nil {
 		c.replies.closed.Store(true)
 	}
+	if c.turn == nil { // a paused client must not hold an upload slot
+		c.throttle.payDebt(m)
+	}
 	if c.turn == nil && m.Size() <= fair.LargeBytes {
 		return min(c.readBytes, c.throttle.await(m))
 	}

@@ -71,7 +71,7 @@ func TestUploaderNeedNotAnswerPingsUntilItsTurn(t *testing.T) {
 type servedLogin struct{ uploads *Uploads }
 
 func (l servedLogin) Check(c server.ClientAuthentication) bool {
-	throttle := NewPublishers(1<<20, func() int64 { return 0 }).Of(c)
+	throttle := NewPublishers(1<<20, func() int64 { return 0 }).Of(c, "")
 	l.uploads.Limit(c, Owner{}, throttle, func(subject string) bool { return subject == "served" })
 	return true
 }

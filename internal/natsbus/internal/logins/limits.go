@@ -33,7 +33,7 @@ func (l *Logins) withinShare(c server.ClientAuthentication, client accounts.Clie
 		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
 	}
 	if c.Kind() == server.CLIENT {
-		l.Uploads.Limit(c, owner, l.Connections.Publishers.Of(c), l.serves)
+		l.Uploads.Limit(c, owner, l.Connections.Publishers.Of(c, client.Principal), l.serves)
 	}
 	return l.Connections.Owners.Admit(l.srv, c, owner, rank, l.Max)
 }

@@ -24,6 +24,7 @@ type limiter struct {
 	// releases is an extra bucket, with the same rate as requests, for requests that may release a lock of etcd's client library.
 	// Those requests cannot be exempt from the limits, because they look like ordinary deletes.
 	releases usage.Bucket
+	plain    plainAllowance
 }
 
 // newLimiter returns nil if the limits have no rate.
@@ -31,7 +32,8 @@ func newLimiter(l *kvpb.Limits) *limiter {
 	if l.GetRate() == 0 && l.GetWriteRate() == 0 {
 		return nil
 	}
-	return &limiter{requests: usage.NewBucket(l.Rate), writes: usage.NewBucket(l.WriteRate), releases: usage.NewBucket(l.Rate)}
+	requests, writes := usage.NewBucket(l.Rate), usage.NewBucket(l.WriteRate)
+	return &limiter{requests: requests, writes: writes, releases: requests, plain: plainAllowance{requests: requests, writes: writes}}
 }
 
 // take returns how long a request has to wait for its turn, and for which limit. It charges the request unless that is longer than

@@ -55,7 +55,7 @@ func outcomeOf(a *Record) (resend.Outcome, *api.Error) {
 // cover reports whether a request is retried after an error.
 func (r Retries) cover(e *api.Error) bool {
 	if e.Kind == api.KindOverloaded {
-		return r == RetryOverloaded && e.RetryAfter == 0 // a rate limit is meant to refuse
+		return r == RetryOverloaded && e.RetryAfter == 0 // a rate limit refuses only a publisher that cannot be paused
 	}
 	return r != RetryNone && e.Kind.Retryable() && e.Message != mvcc.ErrFloorExpired.Message
 }

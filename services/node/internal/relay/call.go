@@ -36,6 +36,8 @@ type Request struct {
 	Done func(*nats.Msg)
 	// Retries says which refusals are not final, besides no_leader.
 	Retries Retries
+	// Charged says that this node has charged the request to its user's rates, so the leader does not.
+	Charged bool
 	// LockWait is the part of Timeout for which the request waits for a lock.
 	LockWait time.Duration
 
@@ -87,7 +89,7 @@ func newCall(q Request, now int64, node Node) *resend.Call[call] {
 	m := q.Msg
 	c := &resend.Call[call]{
 		Request: call{
-			op: q.Op, record: Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data},
+			op: q.Op, record: Record{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data, Charged: q.Charged},
 			sender: q.Sender, done: q.Done, retries: q.Retries, arrived: now, bytes: callBytes + int64(m.Size()), lockWait: q.LockWait,
 		},
 		Source: q.Source, Timeout: max(q.Timeout, resend.Grace), LeaderWait: q.LeaderWait, QueueWait: q.QueueWait, Waits: q.Waits,

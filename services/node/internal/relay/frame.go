@@ -34,6 +34,8 @@ type Record struct {
 	Data           []byte
 	// Read says that the request has written nothing, so its answer says nothing about the order of writes.
 	Read bool
+	// Charged is as in Request.
+	Charged bool
 }
 
 // appendTo appends the record to a frame.
@@ -54,8 +56,9 @@ func (r *Record) appendTo(frame []byte) []byte {
 			fields = protowire.AppendString(protowire.AppendString(fields, name), value)
 		}
 	}
-	if r.Read || r.AddedIDFloor != 0 {
+	if r.Read || r.AddedIDFloor != 0 || r.Charged {
 		fields = protowire.AppendVarint(protowire.AppendVarint(fields, protowire.EncodeBool(r.Read)), r.AddedIDFloor)
+		fields = protowire.AppendVarint(fields, protowire.EncodeBool(r.Charged))
 	}
 	return protowire.AppendBytes(protowire.AppendBytes(frame, fields), r.Data)
 }
@@ -92,6 +95,7 @@ func cutRecord(frame []byte) (r Record, rest []byte, err error) {
 	if in.at < len(fields) {
 		r.AddedIDFloor = in.number()
 	}
+	r.Charged = in.at < len(fields) && in.number() != 0
 	if in.failed {
 		return Record{}, nil, errMalformed
 	}

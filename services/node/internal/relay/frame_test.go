@@ -11,7 +11,7 @@ import (
 var sampleRecords = []Record{
 	{
 		attempt: 1 << 40, Waited: 3 * time.Second, AddedID: "id", AddedIDFloor: 1 << 62, Subject: "kv.put.\xff", Reply: "_INBOX.a.1",
-		Header: nats.Header{"Kv-Note": {"one", ""}, "other": {"\x00"}}, Data: []byte("value"),
+		Header: nats.Header{"Kv-Note": {"one", ""}, "other": {"\x00"}}, Data: []byte("value"), Charged: true,
 	},
 	{attempt: 2, Header: nats.Header{}, Data: []byte{}, Read: true},
 }

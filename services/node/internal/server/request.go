@@ -33,6 +33,7 @@ type request struct {
 	term        uint64          // the only Raft term in which an ordered write may be proposed: the one that its relay has named, or that of its arrival
 	identified  fair.Sender     // its sender, if this node's relay has identified that
 	current     bool            // the node has caught up since the request arrived, so a refusal is final
+	charged     bool            // its relay has charged it to the rates of From
 	uncounted   bool            // the request appears in no metric and no log
 	state       *mvcc.Published // the state that authenticate or authorize used last; nil once the handler runs
 	stamp       requestStamp

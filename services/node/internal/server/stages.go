@@ -170,9 +170,9 @@ func checkStamp(r *request) error {
 
 // limitRate charges the request to the rate limits of its user, and makes it wait for its turn. It keeps its memory meanwhile, so
 // the sender's share bounds the requests that wait. An etcd gateway repeats reads to check that its clients' watches are still
-// permitted; those reads are exempt.
+// permitted; those reads are exempt. A write without a reply subject has been charged at its client's node, which pauses the publisher.
 func limitRate(r *request) error {
-	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
+	if (r.charged && r.From == r.principal) || (r.From == auth.Gateway && r.connection() == usage.Reauthorization) {
 		return nil
 	}
 	q := r.Parsed
