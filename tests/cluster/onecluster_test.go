@@ -187,6 +187,32 @@ func TestOneOfThreeFoundersRestoredAlone(t *testing.T) {
 	c.AwaitPut("a write to the restored cluster", c.ClientOf(0), "/new", nil)
 }
 
+// The cluster has been restored before, and another of its nodes is now restored alone, with the same token.
+func TestRestoreWithTheTokenOfAnEarlierRestore(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Fanouts: 1, OwnUsers: true})
+	file, node := saveBackupOf(t, c), c.Nodes[1]
+	harness.Wipe(c.Nodes...)
+	for _, p := range c.Nodes {
+		p.With("--cluster-token", "restored-1")
+	}
+	c.Nodes[0].Restore(file, "--cluster-token", "restored-1")
+	harness.StartAll(c.Nodes)
+	c.Fanouts[0].Restart("--cluster-token", "restored-1")
+	awaitVoters(t, c, c.ClientOf(0), 3)
+
+	listOnlyItself(node)
+	node.Restore(file, "--cluster-token", "restored-1")
+	node.Start()
+	expectUsageError(t, node, "other members of its former cluster still run")
+	c.AwaitPut("a write to the running cluster", c.ClientOf(0), "/old", nil)
+
+	// The fan-out still calls, and does not count.
+	harness.KillAll(c.Nodes)
+	node.Start()
+	c.AwaitPut("a write to the restored cluster", c.ClientOf(1), "/new", nil)
+}
+
 // The other nodes in --peers are new and empty, and the former members are not listed there.
 func TestRestoreWithNewMachinesBesideTheRunningCluster(t *testing.T) {
 	t.Parallel()

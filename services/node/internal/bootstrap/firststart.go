@@ -63,24 +63,28 @@ func checkFirstStart(v *cluster.View, alone bool, join string) error {
 }
 
 // checkNoFormerMembers fails if members of this node's former cluster still call its peer address. Only those with the same initial
-// members and token can open a route. The others are known by their attempts, which count unless the operator has set the token
-// of a restored cluster: that token is meant to keep old nodes away.
+// members and token can open a route. The others are known by their attempts. The token of a restored cluster is meant to keep old
+// nodes away, so with it, only those count that have the same token, from an earlier restore.
 func checkNoFormerMembers(ctx context.Context, outsider *cluster.View, peers *cluster.Peers) error {
-	newToken := strings.HasPrefix(outsider.Token, cluster.RestoredTokenPrefix)
-	if newToken && !outsider.Alone() {
-		return nil
-	}
 	// Earlier calls and routes may be those of nodes in --peers, which have been emptied since.
 	earlier := peers.CallsOfOtherClusters()
-	called := func() bool {
-		return (outsider.Alone() && outsider.MetMember()) || (!newToken && peers.CallsOfOtherClusters() > earlier)
+	attempted := func() bool { return peers.CallsOfOtherClusters() > earlier }
+	replace := "stop all its nodes, and start this node again"
+	if strings.HasPrefix(outsider.Token, cluster.RestoredTokenPrefix) {
+		listener, err := outsider.ListenForToken()
+		if err != nil {
+			return err
+		}
+		defer listener.Close()
+		attempted, replace = listener.MetMember, replace+", or restore with a --cluster-token that it does not have"
 	}
+	called := func() bool { return (outsider.Alone() && outsider.MetMember()) || attempted() }
 	listening, cancel := context.WithTimeout(ctx, listenFor)
 	defer cancel()
 	wait.Poll(listening, askPeersEvery, called)
 	if called() {
-		return svc.Usagef("this node was restored as a new cluster, but other members of its former cluster still run: to rejoin that cluster, " +
-			"start with an empty data directory, and with --join in place of --peers; to replace it, stop all its nodes, and start this node again")
+		return svc.Usagef("this node was restored as a new cluster, but other members of its former cluster still run: to rejoin that cluster, "+
+			"start with an empty data directory, and with --join in place of --peers; to replace it, %s", replace)
 	}
 	return ctx.Err()
 }
