@@ -36,6 +36,10 @@ const (
 const (
 	// LeadsBack is the diagnosis for an address that is this server's own.
 	LeadsBack = "its address points to this process"
+	// Duplicate is the diagnosis for a server that has a route to another process with this server's name.
+	Duplicate = "it refuses this process, because another one runs with the same name"
+	// examination begins the name in the login of a diagnosis. Route.From follows.
+	examination = "examination"
 	// notThere is the prefix of the diagnosis for a server that does not accept connections.
 	notThere = "cannot connect: "
 )
@@ -174,13 +178,15 @@ func causeOf(err error) error {
 
 // authenticate logs in at the other server, and returns why that fails.
 func (r Route) authenticate(conn net.Conn, in *bufio.Reader) (trouble string, accepted bool) {
-	hello, _ := json.Marshal(map[string]string{"user": RouteUser, "pass": r.Secret, "name": "examination", "cluster": r.Cluster}) // strings cannot fail
+	hello, _ := json.Marshal(map[string]string{"user": RouteUser, "pass": r.Secret, "name": examination + r.From, "cluster": r.Cluster}) // strings cannot fail
 	if _, err := fmt.Fprintf(conn, "CONNECT %s\r\nPING\r\n", hello); err != nil {
 		return "", false
 	}
 	for {
 		line, err := in.ReadSlice('\n')
 		switch {
+		case strings.HasPrefix(string(line), "-ERR '"+Duplicate):
+			return Duplicate, false
 		case strings.HasPrefix(string(line), "-ERR 'Authorization"):
 			return "it has a different cluster secret: --secret-file must have the same contents everywhere", false
 		case err != nil || strings.HasPrefix(string(line), "PONG"):

@@ -2,6 +2,8 @@ package embedded
 
 import (
 	"crypto/subtle"
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -34,6 +36,11 @@ type RouteAuth struct {
 func (a *RouteAuth) Check(c server.ClientAuthentication) bool {
 	opts := c.GetOpts()
 	if opts.Username != RouteUser || !a.Accept(opts.Password, func(secret string) string { return RoutePassword(a.Bus, secret) }) {
+		return false
+	}
+	if id, examines := strings.CutPrefix(opts.Name, examination); examines && a.guard.isDuplicate(id) {
+		natsx.QueueError(c, errors.New(Duplicate))
+		a.log.refused.Store(c.GetID(), true)
 		return false
 	}
 	if a.guard.refuses(opts.Name) || a.guard.isDuplicate(opts.Name) { // close without an authorization error, so that neither server blames the secret

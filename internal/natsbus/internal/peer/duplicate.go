@@ -12,3 +12,6 @@ func Twin(ctx context.Context, cfg Config, address string) bool {
 	r := embedded.Route{Address: address, Server: cfg.Name, Cluster: peerClusterName(cfg.ClusterID), Secret: embedded.RoutePassword("peer", cfg.Secret), TLS: cfg.RouteTLS, Own: cfg.announced()}
 	return r.Examine(ctx) == ""
 }
+
+// RefusedAsDuplicate reports whether a member is unreachable because it knows another process by this node's name.
+func (b *Bus) RefusedAsDuplicate(id uint64) bool { return b.Trouble(id) == embedded.Duplicate }

@@ -33,7 +33,11 @@ func TestSecondProcessIsRefusedUntilTheFirstStops(t *testing.T) {
 	mustEventually(t, "the first process to get the message", func() bool { return atFirst.count(1) == 1 })
 	must.Equal(t, atSecond.count(1), 0)
 
+	mustEventually(t, "the second process to learn the cause", func() bool { return second.RefusedAsDuplicate(1) })
+	must.Equal(t, log.Contains("different cluster secret"), false)
+
 	buses[2].Close()
 	buses[2] = second
 	mustConnect(t, buses)
+	must.Equal(t, second.RefusedAsDuplicate(1), false)
 }

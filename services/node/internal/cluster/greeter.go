@@ -41,7 +41,9 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 		since = d.Since
 		if time.Since(noticed) >= WaitingNotice {
 			noticed = time.Now()
-			if err := waiting(d, p.Missing(replies)); err != nil {
+			if advice := p.duplicateAdvice(); advice != "" {
+				p.view.Options.Log.Warn(advice)
+			} else if err := waiting(d, p.Missing(replies)); err != nil {
 				return d, err
 			}
 		}
@@ -103,8 +105,17 @@ func (p *Peers) WarnIfUnreachable(ctx context.Context) {
 	for now := range wait.Every(ctx, time.Second) {
 		advice := ""
 		if others := p.view.Others(); len(others) > 0 && !slices.ContainsFunc(others, func(m *command.Member) bool { return p.Reachable(m.Id) }) {
-			advice = recovery.Moved(p.view.Roster())
+			advice = cmp.Or(p.duplicateAdvice(), recovery.Moved(p.view.Roster()))
 		}
 		reminder.Observe(p.view.Options.Log, now, advice)
 	}
+}
+
+// duplicateAdvice says what to do if a member refuses this process as a second one with its name. Otherwise it returns "".
+func (p *Peers) duplicateAdvice() string {
+	if !slices.ContainsFunc(p.view.Others(), func(m *command.Member) bool { return p.RefusedAsDuplicate(m.Id) }) {
+		return ""
+	}
+	return "another process is running as " + p.view.Name + ", so the members refuse this one until that has stopped or no longer answers: " +
+		"stop one of the two, or start this one with another --name and an empty --data-dir"
 }
