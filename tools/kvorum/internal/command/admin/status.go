@@ -19,7 +19,7 @@ import (
 // StatusCommand returns kvorum status.
 func StatusCommand() *command.Command {
 	fs := command.FlagSet()
-	check := fs.Bool("check", false, "print nothing; exit code 0 if the node serves linearizable requests, else 1")
+	check := fs.Bool("check", false, "exit silently with 0 if the node serves linearizable requests; otherwise print why, and exit with 1")
 	healthy := fs.Bool("healthy", false, "exit with 1 if the verdict is Degraded, Unavailable or Diverged")
 	node := fs.String("node", "", "query only the node `NAME`; with --check, the default is the connected node")
 	wide := fs.Bool("wide", false, "on a terminal, show all columns, and the sync times and round trips")
