@@ -10,7 +10,7 @@ import (
 
 // Hider is a Source in which purges hide values. Its Page refuses a page with such a value (see api.IsPurged), but Follow and
 // FollowPage return it. A watch gets every event from after its creation, however slowly it reads. Of earlier events, it gets
-// only those that Page returns.
+// only those that Page returns, unless its filter leaves it no values.
 type Hider interface {
 	Passer
 	// Hidden returns the last revision whose events may have hidden values.
@@ -28,8 +28,9 @@ func (w *watch) mustAskStore() bool {
 func (w *watch) ask(ctx context.Context, r *kvpb.FeedRequest, next int64) (*kvpb.FeedResponse, error) {
 	page, err := w.stream.hub.source.Page(ctx, r)
 	source, ok := w.stream.hub.source.(Hider)
+	getsValues := !w.noPut || w.prev
 	// The error names the first hidden value of the page. If that was put after the watch's creation, so were all further ones.
-	if e, _ := errors.AsType[*api.Error](err); ok && api.IsPurged(err) && max(next, e.ModRevision) > w.created {
+	if e, _ := errors.AsType[*api.Error](err); ok && api.IsPurged(err) && (!getsValues || max(next, e.ModRevision) > w.created) {
 		return source.FollowPage(ctx, r)
 	}
 	return page, err

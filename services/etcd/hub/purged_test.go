@@ -39,25 +39,30 @@ func TestPurgeEndsOnlyNewWatchesOfItsValues(t *testing.T) {
 	store := &hiding{memory: newMemory()}
 	h := New(store, slog.New(slog.DiscardHandler))
 	waittest.Run(t, func(ctx context.Context) error { h.Run(ctx); return nil })
-	watch := func(key string, from int64) *Stream {
+	watch := func(spec Spec) *Stream {
 		s := h.Stream(time.Hour)
 		t.Cleanup(s.Close)
-		must.OK(t, s.Watch(t.Context(), 1, Spec{Key: key, From: from}))
+		must.OK(t, s.Watch(t.Context(), 1, spec))
 		must.Equal(t, next(t, s).Kind, Created)
 		return s
 	}
-	live := watch("secret", 0)
-	slow := watch("secret", 1) // it stays behind until its client reads
+	live := watch(Spec{Key: "secret"})
+	slow := watch(Spec{Key: "secret", From: 1}) // it stays behind until its client reads
 	put := store.write([]string{"secret", "other"}, []byte("v"))
 	must.Equal(t, next(t, live).Batch.first(), put)
 	purge := store.write([]string{"secret"}, nil)
 	must.Equal(t, next(t, live).Batch.first(), purge)
 	store.hidden.Store(purge)
 
-	refused := next(t, watch("secret", put)) // the hub has the events in memory
+	refused := next(t, watch(Spec{Key: "secret", From: put})) // the hub has the events in memory
 	must.Equal(t, refused.Kind, Canceled)
 	must.Equal(t, refused.Compacted, purge+1)
-	must.Equal(t, next(t, watch("other", put)).Batch.first(), put)
+	must.Equal(t, next(t, watch(Spec{Key: "other", From: put})).Batch.first(), put)
+
+	deletes := next(t, watch(Spec{Key: "secret", From: put, NoPut: true}))
+	must.Equal(t, deletes.Kind, Events)
+	must.Equal(t, deletes.Batch.first(), purge)
+	must.Equal(t, next(t, watch(Spec{Key: "secret", From: put, NoPut: true, PrevKV: true})).Kind, Canceled)
 
 	h.mu.Lock()
 	h.window = newWindow(purge) // so the slow watch has to read from the store
