@@ -78,6 +78,9 @@ func TestPurgeHidesValuesWithoutACompaction(t *testing.T) {
 	must.Equal(t, string(must.In(t).Get(r.etcd.Get(r.ctx, "/app/zone", clientv3.WithRev(put), clientv3.WithSerializable())).Kvs[0].Value), "before")
 	must.Equal(t, string((<-r.etcd.Watch(r.ctx, "/app/zone", clientv3.WithRev(2))).Events[0].Kv.Value), "before")
 	wantText(t, kvorum("history", "/app/zone"), "before")
+	for _, history := range []string{kvorum("history", "/app/"), kvorum("history", "/app/", "--from", fmt.Sprint(put-1))} {
+		wantText(t, history, fmt.Sprintf("%d put /app/zone before\n%d purged /app/token\n%d put /app/zone after\n", put-1, put, put+1))
+	}
 	wantText(t, kvorum("log", "/app/token"), "purged")
 	wantText(t, probes["the console's history"](r), "The value was purged.")
 	wantText(t, kvorum("revert", "/app/", "--to", fmt.Sprint(put)), `"/app/token" is left out, because its earlier value was purged`)

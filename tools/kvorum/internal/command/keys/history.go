@@ -1,9 +1,12 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -47,7 +50,7 @@ func HistoryCommand() *command.Command {
 				return s.PrintEvent(e)
 			}
 			for {
-				err := command.Each(c.History(ctx, span, first, client.PageLimit(*limit)), *limit, show)
+				err := command.Each(changesFrom(ctx, c, span, first, *limit), *limit, show)
 				if err == nil && !printed && len(args) == 1 {
 					command.SelectionOf(args[0], *prefix).ReportIfEmpty(ctx, s, suggest.Versions(c))
 				}
@@ -66,5 +69,52 @@ func HistoryCommand() *command.Command {
 				first = max(e.Compacted, first+1)
 			}
 		},
+	}
+}
+
+// changesFrom is like Client.History, but a purged value does not end it: its put is yielded without the value.
+func changesFrom(ctx context.Context, c *client.Client, span client.Span, first, pageLimit int64) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		ctx, next := client.OneStore(ctx), api.Position{Revision: first}
+		for e, err := range c.History(ctx, span, first, client.PageLimit(pageLimit)) {
+			if api.IsPurged(err) {
+				versionsFrom(ctx, c, span, next, 0)(yield)
+				return
+			}
+			if !yield(e, err) {
+				return
+			}
+			next = api.Position{Revision: e.Position.Revision, Sub: e.Position.Sub + 1}
+		}
+	}
+}
+
+// versionsFrom yields the changes of a span from a position on, oldest first. Client.Versions returns the newest page first. So
+// versionsFrom pages back to that position, keeps only the ends of the pages, and reads each page again when its turn comes.
+func versionsFrom(ctx context.Context, c *client.Client, span client.Span, next api.Position, pageLimit int64) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		for ends := []api.Position{{}}; len(ends) > 0; {
+			last := len(ends) - 1
+			page, err := c.Versions(ctx, span, client.VersionsQuery{After: max(next.Revision-1, 0), Before: ends[last], Limit: pageLimit})
+			if err == nil && page.Compacted > 1 && next.Revision <= page.Compacted { // the versions lack some changes of the compacted revision
+				err = &api.Error{Kind: api.KindCompacted, Message: fmt.Sprintf("the changes up to revision %d are compacted", page.Compacted), Compacted: page.Compacted + 1}
+			}
+			if err != nil {
+				yield(client.Event{}, err)
+				return
+			}
+			ends[last] = cmp.Or(ends[last], api.Position{Revision: page.Revision + 1})
+			slices.Reverse(page.Events)
+			if page.More && len(page.Events) > 0 && page.Events[0].Position.After(next) {
+				ends = append(ends, page.Events[0].Position)
+				continue
+			}
+			for _, e := range page.Events {
+				if !next.After(e.Position) && !yield(e, nil) {
+					return
+				}
+			}
+			next, ends = ends[last], ends[:last]
+		}
 	}
 }
