@@ -140,7 +140,7 @@ func (c *Client) Range(ctx context.Context, s Span, opts ...ReadOption) (*RangeR
 // List iterates over the keys of a span in order, a page at a time, all as of
 // one revision: that of AtRevision, or the newest when the iteration begins. It
 // ends after the first error; ErrCompacted if it takes so long that the revision
-// is gone.
+// is gone, or that a purge hides a value which it has yet to read.
 func (c *Client) List(ctx context.Context, s Span, opts ...ReadOption) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
 		ctx, req := OneStore(ctx), rangeRequest(s, opts)

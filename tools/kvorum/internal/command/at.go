@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -40,9 +41,12 @@ func (s *Session) parseMoment(name, arg string) (moment.Moment, error) {
 	return m, nil
 }
 
-// ExplainCompacted adds a hint about --at to the error for a compacted --revision.
+// ExplainCompacted adds a hint to the error for a compacted --revision, or for a list that a purge has overtaken.
 func ExplainCompacted(fs *pflag.FlagSet, err error) error {
-	if fs.Changed("revision") && errors.Is(err, client.ErrCompacted) {
+	switch purged := api.IsPurged(err); {
+	case purged && !fs.Changed("revision") && !fs.Changed("at"):
+		return fmt.Errorf("%w since the list began, so the list is incomplete: repeat it, and redirect it to a file if its reader is slow", err)
+	case !purged && fs.Changed("revision") && errors.Is(err, client.ErrCompacted):
 		return fmt.Errorf("%w; --at also reads the versions that kvorum retain keeps", err)
 	}
 	return err
