@@ -81,7 +81,7 @@ func moduleOf(files fs.FS, dir string) string {
 }
 
 func tagOf(file string) string {
-	for _, tag := range []string{"", "failpoints", "mutants"} {
+	for _, tag := range []string{"", "failpoints", "mutants", "apiserver"} {
 		system := build.Default
 		system.BuildTags = []string{tag}
 		if ok, err := system.MatchFile(filepath.Split(file)); ok || err != nil { // go test reports the error

@@ -47,6 +47,9 @@ func releasePhases(g groups) []phase {
 				{script: `npm install --prefix "$TESTRUN_WORK/oidc" --no-audit --no-fund --ignore-scripts oidc-provider@9.17.0`},
 				{dirs: []string{"tests/tokens"}, run: "^Test(Kubernetes|OIDCProvider)$", env: controlPlanePath + ` KVORUM_TEST_OIDC_PROVIDER="$TESTRUN_WORK/oidc"`},
 			}},
+		{name: "kubernetes-storage", about: "Kubernetes' own storage tests against the etcd gateway", slots: alone, needs: programs, takes: 5 * time.Minute,
+			inputs: []string{"services/etcd", "tests/kubernetes/storage", "tests/kubernetes/go.mod", ":!*.md"},
+			steps:  []step{{module: "tests/kubernetes", dirs: []string{"tests/kubernetes/storage"}, tag: "apiserver", flags: "-parallel 4"}}},
 		{name: "kubernetes", about: "the chart on a real control plane", slots: alone, requires: controlPlane, mandatory: true,
 			steps: []step{{script: "make test-kubernetes", dirs: []string{"tests/kubernetes/e2e"}}}},
 	}

@@ -120,7 +120,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside internal/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"internal/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside internal/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "internal/backups/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/purge", "tests/smoke", "tests/tokens", "tests/hub/clients", "tools/bench", "internal/testkit/probe", "tools/torture"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "internal/backups/etcddb", "libs/kvorumtest", "tests/etcd", "tests/kubernetes/storage", "tests/limits", "tests/purge", "tests/smoke", "tests/tokens", "tests/hub/clients", "tools/bench", "internal/testkit/probe", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in internal/backups/etcddb, and in what tests and measures those", p)
 			}
 		}
