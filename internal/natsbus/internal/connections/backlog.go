@@ -167,8 +167,9 @@ func closeLargest(all []*subscriber, room int64) (kept []*subscriber) {
 			kept = append(kept, s)
 			continue
 		}
+		// Close waits for the goroutine that is writing to the socket. The delivery goes on meanwhile, so the measurements must too.
 		_ = s.socket.SetLinger(0) // both fail only if the socket is closed
-		_ = s.socket.Close()
+		go s.socket.Close()
 	}
 	return kept
 }

@@ -15,10 +15,12 @@ type fakeConnection struct {
 	id                 uint64
 	inServer, inSocket int64
 	readsAllAt         time.Time // zero if it never reads
+	closing            time.Duration
 	closed             bool
 }
 
 func (c *fakeConnection) Close() error {
+	time.Sleep(c.closing)
 	c.closed = true
 	return nil
 }
@@ -67,7 +69,7 @@ func TestWhichSubscribersAreClosed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeBacklog(c.clients, c.links).reduce(limit)
+			synctest.Test(t, func(*testing.T) { fakeBacklog(c.clients, c.links).reduce(limit) }) // it waits for the goroutines
 			var closed []uint64
 			for _, conn := range append(c.clients, c.links...) {
 				if conn.closed {
@@ -77,6 +79,18 @@ func TestWhichSubscribersAreClosed(t *testing.T) {
 			must.DeepEqual(t, closed, c.want)
 		})
 	}
+}
+
+// An event is still being delivered while subscribers are closed, so the next measurement must not wait for that.
+func TestReduceDoesNotWaitForSockets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, began := &fakeConnection{inServer: 101, closing: time.Second}, time.Now()
+		fakeBacklog([]*fakeConnection{conn}, nil).reduce(100)
+		must.Equal(t, time.Since(began), 0)
+		time.Sleep(conn.closing)
+		synctest.Wait()
+		must.Equal(t, conn.closed, true)
+	})
 }
 
 // Each event overfills the backlog of a subscriber that then needs some time to read it. The clock is virtual.
@@ -103,6 +117,7 @@ func TestEventsWaitUntilTheyAreTwoSecondsLate(t *testing.T) {
 					table.awaitRoom(fakeBacklog([]*fakeConnection{conn}, nil), e.idleBefore)
 				}
 				must.Equal(t, time.Since(began), c.waited)
+				synctest.Wait()
 				must.Equal(t, conn.closed, c.closed)
 			})
 		})
