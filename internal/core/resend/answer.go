@@ -1,9 +1,6 @@
 package resend
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // Outcome classifies the answer to an attempt.
 type Outcome uint8
@@ -94,6 +91,9 @@ func (q *Queue[T]) judge(now int64, c *Call[T], id uint64, outcome Outcome, revi
 		return Pending
 	case outcome == Failed || c.open == 0:
 		return Answer
+	case outcome == Refused && q.unansweredAttempt(c) != 0: // its answer can still make the outcome certain
+		c.latest = q.unansweredAttempt(c)
+		return Pending
 	}
 	s.pass(c)
 	if c.open == 1 && (outcome == Uncertain || outcome == Interrupted) {
@@ -105,13 +105,23 @@ func (q *Queue[T]) judge(now int64, c *Call[T], id uint64, outcome Outcome, revi
 // awaitResults returns Pending while another attempt of a call that has taken effect may still bring its results.
 func (q *Queue[T]) awaitResults(c *Call[T], answered uint64) Verdict {
 	c.omitted = true
-	other := slices.IndexFunc(c.attempts, func(id uint64) bool { return q.Awaiting(id) != nil })
-	if other < 0 {
+	other := q.unansweredAttempt(c)
+	if other == 0 {
 		return WithoutResults
 	}
 	if c.latest == answered {
-		c.latest = c.attempts[other]
+		c.latest = other
 		q.release(c)
 	}
 	return Pending
+}
+
+// unansweredAttempt returns the id of the first attempt of a call that has no answer, or 0.
+func (q *Queue[T]) unansweredAttempt(c *Call[T]) uint64 {
+	for _, id := range c.attempts {
+		if q.Awaiting(id) != nil {
+			return id
+		}
+	}
+	return 0
 }

@@ -131,3 +131,34 @@ func TestIDIsAddedOnlyForAnotherNode(t *testing.T) {
 	q.Follow(start, "c", 3)
 	must.Equal(t, q.Send(start)[0].AddID, false)
 }
+
+// At a handover, the new leader refuses a write, as for a missing permission, before the former one has answered.
+func TestRefusalWaitsForTheEarlierAttempt(t *testing.T) {
+	refused := func() *Queue[string] {
+		q, c := followerOfB(), newCall("put")
+		c.Idempotent = true
+		q.Add(start, c)
+		q.Send(start)
+		q.Follow(start, "c", 2)
+		q.Send(start)
+		_, verdict := q.Answered(start, 2, Refused, 0)
+		must.Equal(t, verdict, Pending)
+		return q
+	}
+	for _, outcome := range []Outcome{Succeeded, Refused} {
+		_, verdict := refused().Answered(start, 1, outcome, 0)
+		must.Equal(t, verdict, Answer)
+	}
+
+	q := refused()
+	q.Answered(start, 1, Deferred, 0)
+	must.DeepEqual(t, sent(q, after(RetryPause)), []string{"put"})
+	_, verdict := q.Answered(after(RetryPause), 3, Refused, 0)
+	must.Equal(t, verdict, Answer)
+
+	q, down := refused(), func(string) bool { return false }
+	q.Expire(start, down)
+	if ended, _ := q.Expire(after(Grace), down); len(ended) != 1 || ended[0].Verdict != Unknown {
+		t.Errorf("after the former leader has failed: %+v", ended)
+	}
+}

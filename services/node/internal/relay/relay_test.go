@@ -97,7 +97,6 @@ func TestAnswerToARepeat(t *testing.T) {
 	}{
 		"a duplicate":      {nats.Header{api.HeaderDuplicate: {"true"}}, ""},
 		"a stored error":   {(&api.Error{Kind: api.KindCompareFailed}).Header(), api.KindCompareFailed},
-		"a refusal":        {(&api.Error{Kind: api.KindOverloaded}).Header(), api.KindTimeout},
 		"an expired floor": {expired, api.KindTimeout}, // that header would say that the write has had no effect
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -117,6 +116,24 @@ func TestAnswerToARepeat(t *testing.T) {
 			}
 			must.DeepEqual(t, f.small.Used(), 0)
 		})
+	}
+}
+
+// The next leader refuses a repeat. Only the former leader's answer can tell whether the write has taken effect.
+func TestFirstAttemptDecidesAfterARefusal(t *testing.T) {
+	denied := (&api.Error{Kind: api.KindPermissionDenied}).Header()
+	for want, answer := range map[api.Kind]nats.Header{
+		"": {api.HeaderRevision: {"1"}}, api.KindPermissionDenied: denied, api.KindTimeout: (&api.Error{Kind: api.KindTimeout}).Header(),
+	} {
+		f := startFollower(t)
+		f.put("a")
+		f.flush()
+		first := f.next("b")
+		f.Follow("c", 2)
+		f.flush()
+		must.OK(t, f.bus.Publish(f.answersTo, (&Record{attempt: f.next("c").attempt, Header: denied}).appendTo(nil)))
+		must.Equal(t, f.answer(first, answer).Header.Get(api.HeaderError), string(want))
+		must.DeepEqual(t, f.small.Used(), 0)
 	}
 }
 
