@@ -81,6 +81,12 @@ func (s *settings) options(ctx context.Context) ([]nats.Option, error) {
 	if s.CertStore != "" {
 		return nil, errors.New("the certificate store of Windows is not supported: set cert and key")
 	}
+	for field, setting := range map[string]string{"cert": s.Cert, "key": s.Key, "ca": s.CA} {
+		if !isFile(setting) {
+			return nil, fmt.Errorf("%s: want the path of a file", field) // the setting may be the key itself
+		}
+	}
+	s.Creds, s.NKey = os.ExpandEnv(s.Creds), os.ExpandEnv(s.NKey) // a variable may be any part of a reference
 	if s.NSC != "" {
 		p, err := nscProfile(ctx, s.NSC)
 		if err != nil {

@@ -90,6 +90,7 @@ func TestContextsOfTheNATSCommandLine(t *testing.T) {
 	h.program("nsc", "generate profile nsc://O/A/U", fmt.Sprintf(`{"user_creds": %q, "operator": {"service": [%q]}}`, credsFile, operator))
 	t.Setenv("TEST_CREDS", creds)
 	t.Setenv("TEST_SECRET", "secret")
+	t.Setenv("TEST_VAULT", "vault")
 	t.Setenv("TEST_SEED", string(seed))
 	add := func(t *testing.T, name string, flags ...string) Context {
 		harness.Output(t, exec.CommandContext(t.Context(), cli, append([]string{"context", "add", name}, flags...)...))
@@ -121,6 +122,7 @@ func TestContextsOfTheNATSCommandLine(t *testing.T) {
 	}
 	for name, text := range map[string]string{ // nats reads these fields, but has no working flags for them
 		"nsc":        `{"nsc": "O/A/U"}`,
+		"expanded":   fmt.Sprintf(`{"url": %q, "creds": "op://$TEST_VAULT/item/field"}`, operator),
 		"token":      fmt.Sprintf(`{"url": %q, "token": "secret"}`, tokens),
 		"token-file": fmt.Sprintf(`{"url": %q, "token": "file://%s"}`, tokens, h.file("token", "secret\n")),
 	} {
@@ -152,15 +154,16 @@ func TestUnusableContexts(t *testing.T) {
 	h := newHome(t)
 	h.program("op", "read op://vault/item/field", "")
 	for text, want := range map[string]string{
-		`{`:                                  "unexpected end",
-		`{"creds": "/missing/creds"}`:        "/missing/creds",
-		`{"creds": "env://TEST_NOT_SET"}`:    `creds: the variable "TEST_NOT_SET" is not set`,
-		`{"creds": "op://vault/other"}`:      "no such item",
-		`{"nkey": "data:;base64,AAAA"}`:      "nkey: ",
-		`{"token": "data:text"}`:             "token: embedded data must begin",
-		`{"socks_proxy": "gopher://a:b@c"}`:  "unknown scheme",
-		`{"socks_proxy": "socks5://a:%b@c"}`: "socks_proxy is not a URL",
-		`{"windows_cert_store": "user"}`:     "set cert and key",
+		`{`:                                         "unexpected end",
+		`{"creds": "/missing/creds"}`:               "/missing/creds",
+		`{"creds": "env://TEST_NOT_SET"}`:           `creds: the variable "TEST_NOT_SET" is not set`,
+		`{"creds": "op://vault/other"}`:             "no such item",
+		`{"nkey": "data:;base64,AAAA"}`:             "nkey: ",
+		`{"token": "data:text"}`:                    "token: embedded data must begin",
+		`{"socks_proxy": "gopher://a:b@c"}`:         "unknown scheme",
+		`{"socks_proxy": "socks5://a:%b@c"}`:        "socks_proxy is not a URL",
+		`{"cert": "c", "key": "data:;base64,AAAA"}`: "key: want the path of a file",
+		`{"windows_cert_store": "user"}`:            "set cert and key",
 	} {
 		if _, err := Load(t.Context(), h.file("context.json", text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, without %q", text, err, want)
