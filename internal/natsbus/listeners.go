@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -57,7 +58,7 @@ func (d *Doors) CheckOrigins() error {
 func (d *Doors) onlyLocalPages() bool {
 	return len(d.Origins) > 0 && !slices.ContainsFunc(d.Origins, func(origin string) bool {
 		u, err := url.Parse(origin)
-		return err != nil || (u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback())
+		return err != nil || (!strings.HasSuffix("."+u.Hostname(), ".localhost") && !net.ParseIP(u.Hostname()).IsLoopback())
 	})
 }
 

@@ -174,7 +174,7 @@ func TestProtectedModeAtTheWebSocketPort(t *testing.T) {
 			return "admitted"
 		}
 	}
-	for _, origins := range [][]string{nil, {"https://app.example.com"}, {localPage, "https://localhost.example.com"}} {
+	for _, origins := range [][]string{nil, {"https://app.example.com"}, {"http://notlocalhost"}, {localPage, "https://localhost.example.com"}} {
 		dial := start(false, origins...)
 		for _, h := range proxies {
 			if got := dial(h); !strings.Contains(got, "may be behind a proxy") {
@@ -184,7 +184,7 @@ func TestProtectedModeAtTheWebSocketPort(t *testing.T) {
 	}
 	must.Equal(t, start(true)(proxies[0]), "admitted")
 
-	local := start(false, localPage, "http://127.0.0.1:8080", "http://[::1]")
+	local := start(false, localPage, "http://app.localhost:3000", "http://127.0.0.1:8080", "http://[::1]")
 	must.Equal(t, local(http.Header{"Origin": {localPage}}), "admitted")
 	if got := local(http.Header{"X-Forwarded-For": {"192.0.2.1"}}); !strings.Contains(got, "admits only loopback clients") {
 		t.Errorf("a client that is known to be forwarded: %s", got)
