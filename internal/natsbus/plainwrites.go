@@ -18,9 +18,9 @@ import (
 func (b *ClientBus) CountNativePlainWrites(bytes func() int64) { b.logins.SetNativeBacklog(bytes) }
 
 // PacePlainWrites sets the function that returns when the plain writes of a principal are within its rate limits again. Its
-// publishers are paused until then. nil ends those pauses.
-func (b *ClientBus) PacePlainWrites(paidAt func(principal string) time.Time) {
-	b.logins.Connections.Publishers.SetPaidAt(paidAt)
+// publishers are paused until then, but its leaf links only while the excess is critical. nil ends those pauses.
+func (b *ClientBus) PacePlainWrites(debtOf func(principal string) (paidAt time.Time, critical bool)) {
+	b.logins.Connections.Publishers.SetDebts(debtOf)
 }
 
 // NotifyPlainWrite must be called for each plain write of the native API. It pauses the write's leaf link, if it has come over one,
@@ -36,8 +36,12 @@ func (b *ClientBus) onPlain(account string) {
 	}
 }
 
-// AwaitPlainWrites waits until all plain writes that the server has read are finished, or until ctx ends.
+// AwaitPlainWrites is for a server that stops. It ends the pauses of PacePlainWrites, and waits until the writes that they have held
+// back, and all plain writes that the server has read, are finished, or until ctx ends.
 func (b *ClientBus) AwaitPlainWrites(ctx context.Context) {
-	route := b.logins.Route()
-	wait.Until(ctx, func() bool { return (route != nil && route.Flush(ctx) != nil) || b.logins.PlainBacklog() == 0 })
+	b.PacePlainWrites(nil)
+	route, publishers := b.logins.Route(), b.logins.Connections.Publishers
+	wait.Until(ctx, func() bool {
+		return !publishers.CatchingUp() && ((route != nil && route.Flush(ctx) != nil) || b.logins.PlainBacklog() == 0)
+	})
 }

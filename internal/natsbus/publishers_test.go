@@ -141,3 +141,56 @@ func TestKeepAliveEndsWithTheLink(t *testing.T) {
 	hub.Shutdown()
 	waittest.Until(t, "a closed link", func() bool { return !natsx.KeepAlive(link) })
 }
+
+// startInDebt returns a server at which every principal is in debt, and whether that debt is critical.
+func startInDebt(t *testing.T, subject string) (*ClientBus, *backlogged, *atomic.Bool) {
+	_, b := bystander(t, false)
+	h, critical := openBacklogged(t, b, subject), new(atomic.Bool)
+	h.bytes.Store(0)
+	b.PacePlainWrites(func(string) (time.Time, bool) { return time.Now().Add(time.Hour), critical.Load() })
+	return b, h, critical
+}
+
+func TestStopReadsPublishersInDebt(t *testing.T) {
+	t.Parallel()
+	const subject, burst = "$KV.b.k", 1000
+	b, h, _ := startInDebt(t, "$KV.>")
+	publisher, sent := dial(t, b), int64(0)
+	for !anyPaused(b) {
+		must.OK(t, publisher.Publish(subject, nil))
+		sent++
+		waittest.Until(t, "the message or a pause", func() bool { return h.plain.Load() == sent || anyPaused(b) })
+	}
+	for range burst {
+		must.OK(t, publisher.Publish(subject, nil))
+	}
+	publisher.Close()
+	ctx := waittest.Context(t)
+	b.AwaitPlainWrites(ctx)
+	must.OK(t, ctx.Err())
+	must.Equal(t, b.logins.Connections.Publishers.CatchingUp(), false)
+	waittest.Until(t, "all messages", func() bool { return h.plain.Load() == sent+burst })
+}
+
+// A pause would delay the renewals of all clients behind the link. So it is only for a debt that is about to lose writes.
+func TestOnlyCriticalDebtPausesLeafLinks(t *testing.T) {
+	t.Parallel()
+	const subject = "$JS.kvorum.API.$KV.b.k"
+	b, h, critical := startInDebt(t, subject)
+	hub := natstest.Start(t, &server.Options{LeafNode: natstest.LeafOf(b.cfg.Doors.Leaf)})
+	waittest.Until(t, "the link", func() bool { return hub.GlobalAccount().SubscriptionInterest(subject) })
+	nc, sent := connect.NATS(t, hub.ClientURL()), int64(0)
+	for ; sent < 100; sent++ {
+		must.OK(t, nc.Publish(subject, nil))
+		must.In(t).Get(nc.Request(subject, nil, waittest.Timeout))
+		must.Equal(t, anyPaused(b), false)
+	}
+	critical.Store(true)
+	waittest.Until(t, "a pause", func() bool {
+		must.OK(t, nc.Publish(subject, nil))
+		sent++
+		return anyPaused(b) && sent > h.plain.Load()+50
+	})
+	critical.Store(false)
+	waittest.Until(t, "all messages", func() bool { return h.plain.Load() == sent })
+}

@@ -43,7 +43,16 @@ const (
 	debtPauseMax = 8 * time.Second
 	// debtLingers is how long after the end of a debt a user's publishers stay known. They are about to make the next one.
 	debtLingers = time.Second
+	// pingAfterPause is how long after the start of such a pause the server first pings the client.
+	pingAfterPause = 2 * debtPauseMax
+	// catchUpQuiet is how long no paused client must have been read before their sockets count as empty. After a pause, TCP
+	// may deliver the rest only with its next retransmission.
+	catchUpQuiet = 2 * time.Second
 )
+
+// DebtOf returns when the debt of a principal ends or has ended, or the zero time. critical says that further writes without a reply
+// subject would soon be refused.
+type DebtOf func(principal string) (paidAt time.Time, critical bool)
 
 // Publishers pauses the senders of plain writes, which are writes without a reply subject, while the node has many
 // unfinished ones. Further writes then wait in the senders' sockets. They cannot be refused instead, because without a reply they
@@ -51,10 +60,11 @@ const (
 type Publishers struct {
 	queueBytes int64
 	backlog    func() int64
-	paidAt     atomic.Pointer[func(principal string) time.Time]
-	paused     sync.Map // the ids of the paused connections
-	limited    sync.Map // the accounts for which pauseLeafs is running
-	keptAlive  sync.Map // a *context.CancelFunc for each leaf link for which keepAlive is running, by link id
+	debtOf     atomic.Pointer[DebtOf]
+	behindAt   atomic.Pointer[time.Time] // see CatchingUp
+	paused     sync.Map                  // the ids of the paused connections
+	limited    sync.Map                  // the accounts for which pauseLeafs is running
+	keptAlive  sync.Map                  // a *context.CancelFunc for each leaf link for which keepAlive is running, by link id
 }
 
 // NewPublishers returns the Publishers of one server. backlog returns the size of the unfinished writes without a reply subject,
@@ -71,23 +81,43 @@ func (p *Publishers) Paused(id uint64) bool {
 
 func (p *Publishers) exceeds(part int64) bool { return p.backlog() > p.queueBytes/part }
 
-// SetPaidAt sets the function that returns when the debt of a principal ends or has ended, or the zero time. nil ends all debts.
-func (p *Publishers) SetPaidAt(paidAt func(principal string) time.Time) { p.paidAt.Store(&paidAt) }
+// SetDebts sets the source of the debts. nil ends all debts.
+func (p *Publishers) SetDebts(debtOf DebtOf) { p.debtOf.Store(&debtOf) }
+
+// CatchingUp reports whether a connection that was paused for a debt may still have writes in its socket.
+func (p *Publishers) CatchingUp() bool {
+	at := p.behindAt.Load()
+	return at != nil && time.Since(*at) < catchUpQuiet
+}
+
+func (p *Publishers) noteBehind() { p.behindAt.Store(new(time.Now())) }
+
+func (p *Publishers) debt(principal string) (paidAt time.Time, critical bool) {
+	if debtOf := p.debtOf.Load(); debtOf != nil && *debtOf != nil {
+		return (*debtOf)(principal)
+	}
+	return time.Time{}, false
+}
+
+// debtsEnded reports whether SetDebts has ended all debts.
+func (p *Publishers) debtsEnded() bool { return *p.debtOf.Load() == nil }
+
+func (p *Publishers) critical(principal string) bool {
+	_, critical := p.debt(principal)
+	return critical
+}
 
 // owes reports whether the debt of a principal lasts longer than d, which may be negative.
 func (p *Publishers) owes(principal string, d time.Duration) bool {
-	paidAt := p.paidAt.Load()
-	if paidAt == nil || *paidAt == nil {
-		return false
-	}
-	end := (*paidAt)(principal)
+	end, _ := p.debt(principal)
 	return !end.IsZero() && time.Until(end) > d
 }
 
 // LimitLeafs pauses the leaf links of an account if too many writes without a reply subject are unfinished, or if its principal's
-// debt is worth a whole pause. It is called for each message without a reply subject from those links, and does not block.
+// debt is critical. A smaller debt pauses no link, because the renewals of all of the link's clients would wait. LimitLeafs is
+// called for each message without a reply subject from those links, and does not block.
 func (p *Publishers) LimitLeafs(srv *server.Server, account, principal string) {
-	if !p.exceeds(leafPart) && !p.owes(principal, leafPauseMax) {
+	if !p.exceeds(leafPart) && !p.critical(principal) {
 		return
 	}
 	if _, running := p.limited.LoadOrStore(account, nil); !running {
@@ -115,12 +145,16 @@ func (p *Publishers) pauseLeafs(srv *server.Server, account, principal string) {
 				go p.keepAlive(c)
 				natsx.PauseReading(c, func() bool {
 					time.Sleep(pollMin)
-					return (p.exceeds(clientPart) || p.owes(principal, 0)) && time.Now().Before(end)
+					critical := p.critical(principal)
+					if critical {
+						p.noteBehind()
+					}
+					return (p.exceeds(clientPart) || critical) && time.Now().Before(end)
 				})
 			}()
 		}
 	}
-	for p.exceeds(leafPart) || (p.owes(principal, leafPauseMax) && time.Now().Before(end)) {
+	for time.Sleep(pollMin); p.exceeds(leafPart); {
 		time.Sleep(pollMin)
 	}
 }
@@ -154,6 +188,7 @@ type Throttle struct {
 	principal string
 	count     func() (received, delivered int64, subscriptions int)
 	lastRoute func() []byte
+	behind    bool // a debt has paused the client, and its socket may still have the writes of that time
 
 	// These fields describe the client's traffic since the node last had no unfinished writes without a reply subject, and the
 	// client's user no debt.
@@ -196,20 +231,26 @@ func (c *Throttle) mustWait(m natsx.Partial) bool {
 }
 
 // payDebt pauses a publisher while its user is in debt. That can go on for minutes, during which the client's PONGs are queued behind
-// its writes.
+// its writes. The client may also have closed its socket. A PING would then reset the connection, and lose the unread writes.
 func (c *Throttle) payDebt(m natsx.Partial) {
-	inDebt := func() bool { return c.all.owes(c.principal, 0) && c.publishes(m) }
-	if !inDebt() {
+	if c.behind = c.behind && (c.all.debtsEnded() || c.all.owes(c.principal, -debtLingers)); c.behind {
+		c.all.noteBehind()
+	}
+	if !c.all.owes(c.principal, 0) || !c.publishes(m) {
 		return
 	}
+	c.behind = true
 	end := time.Now().Add(debtPauseMax)
-	natsx.WithoutPingLimit(c.client, func() {
-		if m.Size() > fair.LargeBytes {
-			m.Without(func() { c.pause(func() bool { return c.all.owes(c.principal, 0) && time.Now().Before(end) }) })
-		} else {
-			c.pause(func() bool { return inDebt() && time.Now().Before(end) })
-		}
-	})
+	inDebt := func() bool {
+		c.all.noteBehind()
+		return c.all.owes(c.principal, 0) && time.Now().Before(end)
+	}
+	natsx.PostponePing(c.client, pingAfterPause)
+	if m.Size() > fair.LargeBytes {
+		m.Without(func() { c.pause(inDebt) })
+	} else {
+		c.pause(func() bool { return inDebt() && c.publishes(m) })
+	}
 }
 
 // await waits until the connection may be read, and returns the maximum size of the next read.

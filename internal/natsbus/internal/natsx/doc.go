@@ -41,7 +41,7 @@
 //
 //   - Account.sl, SublistResult.psubs and qsubs, subscription.client and queue, and client.route: Interest.
 //   - Account.mu and rm, whose keys have the subject as their second word: Interest.AnyLocal.
-//   - leaf.remoteAccName: LeafAccount. leaf.remoteServer and client.acc: LeafNames. client.ping and rtt, as above: Ping.
+//   - leaf.remoteAccName: LeafAccount. leaf.remoteServer and client.acc: LeafNames. client.ping and rtt, as above: Ping and PostponePing.
 //
 // # Log texts (log.go)
 //

@@ -137,6 +137,17 @@ func WithoutPingLimit(c server.ClientAuthentication, wait func()) {
 	setUnanswered(0)
 }
 
+// PostponePing keeps the server from pinging a client for a time, and forgets its unanswered pings.
+func PostponePing(c server.ClientAuthentication, d time.Duration) {
+	locked(c, func(client reflect.Value) {
+		ping := client.FieldByName("ping")
+		if timer := *field[*time.Timer](ping, "tmr"); timer != nil && timer.Stop() {
+			timer.Reset(d)
+		}
+		*field[int](ping, "out") = 0
+	})
+}
+
 // Answered reports whether a client has sent a PONG since RequestPing.
 func Answered(c server.ClientAuthentication) (answered bool) {
 	locked(c, func(client reflect.Value) { answered = *field[time.Duration](client, "rtt") != 0 })

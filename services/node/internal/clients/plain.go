@@ -47,13 +47,16 @@ func (l *Ledger) ChargePlain(principal string, writeBytes int, now time.Time) bo
 	return true
 }
 
-// PlainPaidAt returns when the plain writes of a principal are within its rates again. That may be in the past, or zero.
-func (l *Ledger) PlainPaidAt(principal string) time.Time {
+// PlainDebt returns when the plain writes of a principal are within its rates again. That may be in the past, or zero. The debt is
+// critical from half of its bound on.
+func (l *Ledger) PlainDebt(principal string) (paidAt time.Time, critical bool) {
 	limiter := l.current().entryOf(principal).limiter
 	if limiter == nil {
-		return time.Time{}
+		return time.Time{}, false
 	}
 	limiter.mu.Lock()
 	defer limiter.mu.Unlock()
-	return limiter.plain.paidAt
+	p, now := &limiter.plain, time.Now()
+	indebted := max(p.requests.Wait(now), p.writes.Wait(now)) > 0
+	return p.paidAt, indebted && (p.requests.Debt() >= plainDebtMax/2 || p.writes.Debt() >= plainDebtBytesMax/2)
 }
