@@ -53,7 +53,6 @@ func TestPlainCases(t *testing.T) {
 		"GuaranteedUpdateWithConflict":               suite.RunTestGuaranteedUpdateWithConflict,
 		"GuaranteedUpdateWithSuggestionAndConflict":  suite.RunTestGuaranteedUpdateWithSuggestionAndConflict,
 		"GetListRecursivePrefix":                     suite.RunTestGetListRecursivePrefix,
-		"ListPaging":                                 suite.RunTestListPaging,
 		"NamespaceScopedList":                        suite.RunTestNamespaceScopedList,
 		"KeySchema":                                  suite.RunTestKeySchema,
 		"DeleteTriggerWatch":                         suite.RunTestDeleteTriggerWatch,
@@ -120,8 +119,11 @@ func TestObjects(t *testing.T) {
 	})
 }
 
-// The cases get no suite.CallsValidation, which counts the calls of the storage layer and says nothing about the server.
-func TestPages(t *testing.T) {
+// runPagedLists passes no suite.CallsValidation, which counts the calls of the storage layer and says nothing about the server.
+func runPagedLists(t *testing.T) {
+	run(t, "ListPaging", options{}, func(ctx context.Context, t *testing.T, s *store) {
+		suite.RunTestListPaging(ctx, t, s)
+	})
 	run(t, "GetListNonRecursive", options{}, func(ctx context.Context, t *testing.T, s *store) {
 		suite.RunTestGetListNonRecursive(ctx, t, s.increaseRevision, s)
 	})
@@ -144,6 +146,7 @@ func TestLists(t *testing.T) {
 	for _, stream := range []bool{true, false} {
 		t.Run(fmt.Sprint("RangeStream=", stream), func(t *testing.T) {
 			gates.SetFeatureGateDuringTest(t, feature.DefaultFeatureGate, features.EtcdRangeStream, stream)
+			runPagedLists(t)
 			run(t, "List", options{}, func(ctx context.Context, t *testing.T, s *store) {
 				suite.RunTestList(ctx, t, s, s.compact, false, s.requests)
 				must.Equal(t, s.reads.GetStreamReadsAndReset() > 0, stream)
