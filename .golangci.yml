@@ -79,7 +79,6 @@ linters:
       - {linters: *all-but-vet, path: '^internal/core/command/(command|command_test|quick)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/fanout/(batch|doc|limits|message|prefixes|queue|range|snapshot|snapshot_test|stream_test|tails|watcher_test)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/fanout/(window|window_test|world_test)\.go$'}
-      - {linters: *all-but-vet, path: '^internal/core/joining/(joining|joining_test)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/lease/(clock|clock_test|doc|model_test|queue)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/lock/(check|doc|name|name_test|plan|plan_test|registry|registry_test|turns)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/member/(apply|checkpoint|checkpoint_test|doc|expiry|leases|leases_test|log|log_test|member|member_test|renew)\.go$'}
@@ -88,14 +87,14 @@ linters:
       - {linters: *all-but-vet, path: '^internal/core/mvcc/(batch|change_test|check|conflict_test|counts_test|dedup_test|digest_test|doc|events|example_test|lease)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/mvcc/(lease_test|limits|lock|machine|machine_test|model_lease_test|model_test|operation|property_test|published)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/mvcc/(random_test|script_test|show_test|timer|timer_test|trim|txn_test)\.go$'}
-      - {linters: *all-but-vet, path: '^internal/core/mvcc/internal/conflict/(conflict)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/mvcc/internal/dedup/(dedup|slot)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/mvcc/internal/pending/(digest|hot|hot_test|row)\.go$'}
-      - {linters: *all-but-vet, path: '^internal/core/mvcc/internal/query/(compare|ranges|txn)\.go$'}
+      - {linters: *all-but-vet, path: '^internal/core/mvcc/internal/query/(compare|conflict|ranges|txn)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/mvcc/internal/stored/(fuzz_test|history|meta|record)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/recent/(before|before_test|poll|recent|recent_test)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/replica/(cluster_test|doc|effects|health|limits|notices|notices_test|proposals|reads|reads_test|replica)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/replica/(replica_test|snapshot)\.go$'}
+      - {linters: *all-but-vet, path: '^internal/core/roster/(joining|joining_test)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/snapshot/(read|snapshot|snapshot_test|write)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/store/(store)\.go$'}
       - {linters: *all-but-vet, path: '^internal/core/store/memstore/(damage|damage_test|log|memstore_test|state|store|view)\.go$'}
@@ -132,25 +131,23 @@ linters:
       - {linters: *all-but-vet, path: '^services/etcd/(results_test|run|run_test|stack_test|streams|watch|watch_test)\.go$'}
       - {linters: *all-but-vet, path: '^services/etcd/cmd/kvorum-etcd/(main)\.go$'}
       - {linters: *all-but-vet, path: '^services/etcd/hub/(batch|doc|handout|hub|hub_test|index|limits|store_test|stream|stream_test|watch|window)\.go$'}
-      - {linters: *all-but-vet, path: '^services/etcd/internal/authn/(auth)\.go$'}
-      - {linters: *all-but-vet, path: '^services/etcd/internal/cluster/(server)\.go$'}
       - {linters: *all-but-vet, path: '^services/etcd/internal/convert/(check|check_test|codec|convert|convert_test|decode|decode_test|errors|errors_test|order)\.go$'}
+      - {linters: *all-but-vet, path: '^services/etcd/internal/etcdadmin/(cluster|hash|maintenance)\.go$'}
+      - {linters: *all-but-vet, path: '^services/etcd/internal/etcdauth/(auth)\.go$'}
       - {linters: *all-but-vet, path: '^services/etcd/internal/kv/(pages|rangestream|results|server)\.go$'}
-      - {linters: *all-but-vet, path: '^services/etcd/internal/maintenance/(hash|server)\.go$'}
       - {linters: *all-but-vet, path: '^services/etcd/internal/mux/(loop|split)\.go$'}
-      - {linters: *all-but-vet, path: '^services/etcd/internal/store/(source|store|survey)\.go$'}
       - {linters: *all-but-vet, path: '^services/etcd/internal/testkit/(node)\.go$'}
+      - {linters: *all-but-vet, path: '^services/etcd/internal/upstream/(source|store|survey)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/(config|config_test|doc|flags|node|run)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/cmd/kvorum-node/(main)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/internal/bootstrap/(damaged)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/internal/cluster/(greeter_test)\.go$'}
+      - {linters: *all-but-vet, path: '^services/node/internal/events/(feed_bench_test|recent)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/internal/maintenance/(digests|keeper|scrub)\.go$'}
-      - {linters: *all-but-vet, path: '^services/node/internal/polls/(feed_bench_test|recent)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/internal/raftnode/(appender|applier|consensus|lag|mailbox|mailbox_test|raftlog|readers|snapshots)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/internal/routing/(router)\.go$'}
-      - {linters: *all-but-vet, path: '^services/node/internal/server/(batch|feed|moveleader)\.go$'}
+      - {linters: *all-but-vet, path: '^services/node/internal/server/(batch|feed|locks|moveleader)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/internal/status/(status)\.go$'}
-      - {linters: *all-but-vet, path: '^services/node/internal/waiters/(locks)\.go$'}
       - {linters: *all-but-vet, path: '^services/node/wire/(headers|headers_test)\.go$'}
       - {linters: *all-but-vet, path: '^services/watch/(bench_test|client_test|config|doc|limits|node_test|replica|run|takeover_test|watch_test|watchers_test)\.go$'}
       - {linters: *all-but-vet, path: '^services/watch/cmd/kvorum-watch/(main)\.go$'}
@@ -173,10 +170,10 @@ linters:
       - {linters: *all-but-vet, path: '^tools/kvorum/(main)\.go$'}
       - {linters: *all-but-vet, path: '^tools/kvorum/cli/(cli|cli_test|doc|lease_test|lock_test)\.go$'}
       - {linters: *all-but-vet, path: '^tools/kvorum/dev/(child|cluster|dev_test|doc|layout|main|process_linux|process_other|ready)\.go$'}
-      - {linters: *all-but-vet, path: '^tools/kvorum/internal/command/(output|usage)\.go$'}
-      - {linters: *all-but-vet, path: '^tools/kvorum/internal/command/admin/(status)\.go$'}
-      - {linters: *all-but-vet, path: '^tools/kvorum/internal/command/keys/(del|history|put|txn|watch)\.go$'}
-      - {linters: *all-but-vet, path: '^tools/kvorum/internal/command/process/(elect|lease|lock)\.go$'}
+      - {linters: *all-but-vet, path: '^tools/kvorum/internal/subcommand/(output|usage)\.go$'}
+      - {linters: *all-but-vet, path: '^tools/kvorum/internal/subcommand/admincmd/(status)\.go$'}
+      - {linters: *all-but-vet, path: '^tools/kvorum/internal/subcommand/keycmd/(del|history|put|txn|watch)\.go$'}
+      - {linters: *all-but-vet, path: '^tools/kvorum/internal/subcommand/processcmd/(elect|lease|lock)\.go$'}
       - {linters: *all-but-vet, path: '^tools/sim/(main|many)\.go$'}
       - {linters: *all-but-vet, path: '^tools/tidy/(layers|main|modules|rules|tidy_test|tree)\.go$'}
       - {linters: *all-but-vet, path: '^tools/torture/(caller|cluster|collect|containers|disk|doc|etcdconvert|etcdidle|etcdleases|etcdwatches|faults|faultsdisk)\.go$'}

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
-var oldMember = joining.Membership{Incarnation: 11, State: joining.StateMember, Founders: map[uint64]uint64{1: 11}}
-var newMember = joining.Membership{Incarnation: 22, State: joining.StateReplaced, MinTerm: 5, Reason: "a bit"}
+var oldMember = roster.Membership{Incarnation: 11, State: roster.StateMember, Founders: map[uint64]uint64{1: 11}}
+var newMember = roster.Membership{Incarnation: 22, State: roster.StateReplaced, MinTerm: 5, Reason: "a bit"}
 
 // memberDir makes a directory of a member with a key in its state.
 func memberDir(t *testing.T) Config {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -31,7 +31,7 @@ type Identity = datadir.Identity
 
 // Inspect reads a directory's identity and membership without opening it. It returns zero values if
 // they are missing or unreadable.
-func Inspect(dir string) (Identity, joining.Membership) { return datadir.Inspect(dir) }
+func Inspect(dir string) (Identity, roster.Membership) { return datadir.Inspect(dir) }
 
 // CheckReadable fails if a directory has an identity that this program cannot read although it is not corrupt, such as that of a
 // newer version.
@@ -39,11 +39,11 @@ func CheckReadable(dir string) error { return datadir.CheckReadable(dir) }
 
 // Create prepares the directory of a node that joins a cluster or is restored. It deletes the data of an unfinished start, of an
 // unfinished restore, or of a removed member. It refuses a directory with any other data.
-func Create(dir string, id Identity, m joining.Membership) error { return datadir.Create(dir, id, m) }
+func Create(dir string, id Identity, m roster.Membership) error { return datadir.Create(dir, id, m) }
 
 // Replace moves the files of a corrupt, closed directory to AsideDir, and reinitializes the directory with the membership m. The
 // node must have another source for its data.
-func Replace(cfg Config, m joining.Membership) error {
+func Replace(cfg Config, m roster.Membership) error {
 	return datadir.Replace(cfg.Dir, cfg.Identity, m)
 }
 
@@ -59,10 +59,10 @@ func DiskBytes(dir string) (uint64, error) { return datadir.DiskBytes(dir) }
 // Membership returns the value of the last SetMembership, or the zero value in a new directory. The store does not interpret the
 // membership; it keeps it because the membership must be as durable as Raft's votes. This method never waits for the disk,
 // because the consensus goroutine calls it.
-func (s *Store) Membership() joining.Membership { return s.identity.Load().Membership }
+func (s *Store) Membership() roster.Membership { return s.identity.Load().Membership }
 
 // SetMembership makes m durable.
-func (s *Store) SetMembership(m joining.Membership) error {
+func (s *Store) SetMembership(m roster.Membership) error {
 	s.identityMu.Lock()
 	defer s.identityMu.Unlock()
 	file := *s.identity.Load()
@@ -109,14 +109,14 @@ func (s *Store) KeepDamaged() (dir string, err error) {
 }
 
 // Lineage returns the stored history with which a node detects that its directory was rolled back to an older copy.
-func (s *Store) Lineage() joining.Lineage {
+func (s *Store) Lineage() roster.Lineage {
 	s.lineageMu.Lock()
 	defer s.lineageMu.Unlock()
 	return s.lineage
 }
 
 // SetLineage durably stores the lineage that change returns. After an error, the caller must not publish the new lineage.
-func (s *Store) SetLineage(change func(joining.Lineage) (next joining.Lineage, changed bool)) error {
+func (s *Store) SetLineage(change func(roster.Lineage) (next roster.Lineage, changed bool)) error {
 	s.lineageMu.Lock()
 	defer s.lineageMu.Unlock()
 	next, changed := change(s.lineage)

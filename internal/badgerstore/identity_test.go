@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
-var rostered = joining.Membership{Incarnation: 33, State: joining.StateMember, Roster: &command.Roster{
+var rostered = roster.Membership{Incarnation: 33, State: roster.StateMember, Roster: &command.Roster{
 	Version: 1, Voters: []uint64{1}, Members: []*command.Member{{Id: 1, Name: "<node>"}}, Changes: 1,
 }}
 
@@ -34,7 +34,7 @@ func TestFormatFollowsTheRoster(t *testing.T) {
 	version7 := rostered
 	version7.Roster = &command.Roster{Version: 7, Members: rostered.Roster.Members, Uid: "00ff"}
 	for _, c := range []struct {
-		m    joining.Membership
+		m    roster.Membership
 		want string
 	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}, {version4, `{"format":6,`}, {version5, `{"format":7,`}, {version6, `{"format":8,`}, {version7, `{"format":9,`}, {version8, `{"format":10,`}} {
 		ok(t, s.SetMembership(c.m))
@@ -74,7 +74,7 @@ func TestCreate(t *testing.T) {
 	}
 	s = open(t, cfg)
 	gone := rostered
-	gone.State = joining.StateRemoved
+	gone.State = roster.StateRemoved
 	ok(t, errors.Join(s.SetMembership(gone), s.Close()))
 	cfg.Identity.NodeID = 7
 	ok(t, Create(cfg.Dir, cfg.Identity, rostered))

@@ -16,7 +16,7 @@
 //	                 received but not installed, and Open removes it
 //
 // The node keeps files of its own beside these, such as DIR/compacted-deletes
-// (services/node/internal/followers).
+// (services/node/internal/events).
 //
 // # What it guarantees
 //
@@ -66,7 +66,7 @@ import (
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/lsm"
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/raftlog"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/system/background"
 )
@@ -121,7 +121,7 @@ type Store struct {
 	identity   atomic.Pointer[datadir.IdentityFile]
 
 	lineageMu sync.Mutex // held while the file is written
-	lineage   joining.Lineage
+	lineage   roster.Lineage
 }
 
 var _ store.Node = (*Store)(nil)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // revocation identifies a revoked certificate. It identifies the issuer by its key instead of its name, because CAs can share a
@@ -79,7 +79,7 @@ func hasSigned(ca *x509.Certificate, list *x509.RevocationList) bool {
 
 // ReadCRL reads a file with one revocation list in DER, or any number in PEM. It verifies no signatures.
 func ReadCRL(path string) ([]*x509.RevocationList, error) {
-	raw, err := textfile.ReadRawUpTo(path, maxSavedBytes)
+	raw, err := input.ReadRawFileUpTo(path, maxSavedBytes)
 	if err != nil {
 		return nil, err
 	}

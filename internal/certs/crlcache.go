@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // crlCache keeps the periodic reload cheap for a revocation list of many megabytes. The file is
@@ -34,7 +34,7 @@ func (c *crlCache) load(l *loaded, now time.Time) (*verifiedCRL, error) {
 	if sameCAs && c.recentlyRead(info, now) {
 		return c.crl, c.err
 	}
-	raw, err := textfile.ReadRawUpTo(l.files.CRL, maxCRLBytes)
+	raw, err := input.ReadRawFileUpTo(l.files.CRL, maxCRLBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // PEM has the certificates and keys of a file, in the file's order.
@@ -24,7 +24,7 @@ const encrypted = "encrypted key"
 // ReadPEM reads the certificates and keys of a PEM file. It tolerates comments, byte order marks, UTF-16, and the line ends of
 // any system.
 func ReadPEM(path string) (PEM, error) {
-	raw, err := textfile.ReadRaw(path)
+	raw, err := input.ReadRawFile(path)
 	if err != nil {
 		return PEM{}, err
 	}
@@ -74,7 +74,7 @@ func parse(raw []byte) (p PEM, err error) {
 // plain removes byte order marks, also between files that were joined, and
 // decodes UTF-16, which PowerShell writes.
 func plain(raw []byte) []byte {
-	if text, _ := textfile.Decode(raw); text != nil { // the PEM parser reports damaged blocks
+	if text, _ := input.DecodeText(raw); text != nil { // the PEM parser reports damaged blocks
 		raw = text
 	}
 	return bytes.ReplaceAll(raw, []byte("\ufeff"), nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/longpoll"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -38,7 +38,7 @@ func (b *backlog) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats
 		kv := &kvpb.KeyValue{ModRevision: revision, Value: make([]byte, valueBytes)}
 		page.Events = append(page.Events, &kvpb.Event{Kv: kv, PrevKv: kv, Last: true})
 	}
-	largepage.Withhold(page, poll, m.Header)
+	longpoll.Withhold(page, poll, m.Header)
 	wait.Sleep(ctx, roundTrip)
 	return &nats.Msg{Data: must.OrPanic(proto.Marshal(page))}, ctx.Err()
 }

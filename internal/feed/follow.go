@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/feed/feedstate"
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/longpoll"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -196,7 +196,7 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 	}
 	page, err := f.askFirst(limited, q.Request)
 	if err != nil && context.Cause(limited) == errAnswered {
-		if largepage.Is(other) {
+		if longpoll.IsLargePage(other) {
 			f.narrowUntil = time.Now().Add(narrowFor)
 		}
 		return other, nil

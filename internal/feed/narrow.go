@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/longpoll"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -32,8 +32,8 @@ func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.Fee
 	if !time.Now().Before(f.narrowUntil) {
 		return askAt(ctx, f.nc, f.at.First, r)
 	}
-	page, err := askAt(ctx, withHeader{f.nc, largepage.Header, "true"}, f.at.First, r)
-	if err != nil || !largepage.Withheld(page) {
+	page, err := askAt(ctx, withHeader{f.nc, longpoll.HeaderWithhold, "true"}, f.at.First, r)
+	if err != nil || !longpoll.Withheld(page) {
 		return page, err
 	}
 	page, err = askAt(ctx, f.nc, f.at.Second, r)

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/longpoll"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -31,8 +31,8 @@ func (l *narrowLink) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*n
 	event := &kvpb.Event{Kv: &kvpb.KeyValue{ModRevision: next, Value: make([]byte, 200_000)}, Last: true}
 	page := &kvpb.FeedResponse{Revision: next, Through: Wire(End(next)), Events: []*kvpb.Event{event}}
 	switch {
-	case m.Header.Get(largepage.Header) != "":
-		largepage.Withhold(page, poll, m.Header)
+	case m.Header.Get(longpoll.HeaderWithhold) != "":
+		longpoll.Withhold(page, poll, m.Header)
 	case m.Subject == Public.First:
 		l.crossed++
 		wait.Sleep(ctx, time.Second)

@@ -18,8 +18,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/embedded"
-	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/handover"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/logins"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
@@ -132,7 +132,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
-		go flowcontrol.Run(b.server.NATS, &b.logins.Connections.Owners, b.logins.Uploads.Reads, limit, max(limit, MaxSubscriptions)/inboxesPart)
+		go connections.RunFlowControl(b.server.NATS, &b.logins.Connections.Owners, b.logins.Uploads.Reads, limit, max(limit, MaxSubscriptions)/inboxesPart)
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.Log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
@@ -221,7 +221,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 // connectionsMax keeps descriptors for the rest of the process: a client that is refused
 // tries another server, and a store that cannot open its files ends the node.
 func connectionsMax(cfg *ClientConfig) int {
-	const withReserve = MaxConnections + MaxConnections/(flowcontrol.ReservedPart-1)
+	const withReserve = MaxConnections + MaxConnections/(connections.ReservedPart-1)
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return withReserve

@@ -10,8 +10,7 @@ package natsbus
 //	internal/embedded     starts a server, and checks and diagnoses its routes
 //	internal/accounts     defines the accounts, subjects and permissions
 //	internal/logins       admits connections, and finds those whose permissions are out of date
-//	internal/flowcontrol  pauses clients that send too much
-//	internal/connections  lists and closes connections, and bounds the backlog of subscribers
+//	internal/connections  lists and closes connections, pauses those that send too much, and bounds the backlog of subscribers
 //	internal/leafs        checks the links of leaf nodes
 //	internal/localroute   speaks NATS's route protocol to this process's own server
 //	internal/natsx        holds all access to nats-server's private fields and log messages

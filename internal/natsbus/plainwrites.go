@@ -11,7 +11,7 @@ import (
 )
 
 // A plain write has no reply subject. Its client cannot be told of a refusal, and would not retry it. So the server pauses the
-// publishers while many plain writes are unfinished: see flowcontrol.Publishers.
+// publishers while many plain writes are unfinished: see connections.Publishers.
 
 // CountNativePlainWrites sets the function that returns the bytes of the unfinished plain writes of the native API. Those of the
 // KeyValue API are known from its LocalRoute.

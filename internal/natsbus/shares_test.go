@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/testkit"
 )
 
@@ -20,7 +20,7 @@ func TestLeakedConnectionsLeaveRoom(t *testing.T) {
 	cfg := d.config("a")
 	cfg.Logger = log.Logger()
 	b := startClient(t, cfg)
-	b.logins.Max = 12 * flowcontrol.ReservedPart
+	b.logins.Max = 12 * connections.ReservedPart
 	open := 0
 	leak := func(opts ...nats.Option) (all []*nats.Conn) {
 		for {

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/certs"
-	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/testkit"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
@@ -30,7 +30,7 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 			b := startClient(t, cfg)
 			var measuring atomic.Bool
 			measured := make(chan struct{})
-			b.logins.Uploads = flowcontrol.NewUploads(32<<20, func() int64 {
+			b.logins.Uploads = connections.NewUploads(32<<20, func() int64 {
 				measuring.Store(true)
 				<-measured
 				return 0
@@ -61,7 +61,7 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 func TestLargeRequestKeepsItsTurnUntilItsReply(t *testing.T) {
 	const clients, size = 8, 100_000
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
-	b.logins.Uploads = flowcontrol.NewUploads(size, func() int64 { return 0 })
+	b.logins.Uploads = connections.NewUploads(size, func() int64 { return 0 })
 	inside, large, neighbour := service(t, b), make(chan *nats.Msg, clients), dial(t, b)
 	must.In(t).Get(inside.ChanSubscribe("kv.put.large", large))
 	subscribe(t, inside, "kv.put.small", "", func(m *nats.Msg) {

@@ -5,16 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"github.com/kvorum/kvorum/internal/svc/internal/redact"
 )
-
-// RedactURLs returns a comma-separated list of addresses without credentials, for logs and
-// messages. The addresses need not be valid.
-func RedactURLs(list string) string { return redact.URLs(list) }
-
-// RedactText removes the credentials of URLs from a message that quotes a command line.
-func RedactText(message string) string { return redact.Text(message) }
 
 // plainAddress matches the names of flags whose addresses are logged and published.
 var plainAddress = regexp.MustCompile(`listen$|advertise|^routes$|^peers$|origins$`)

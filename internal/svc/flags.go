@@ -12,8 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/input/flagvalue"
-	"github.com/kvorum/kvorum/internal/svc/settings"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // Flags is a flag set that already has what every service has: --config, --print-config,
@@ -32,7 +31,7 @@ func Flags(name string) *pflag.FlagSet {
 }
 
 // Parse parses args into a set made by Flags, adds what the file and the environment say
-// (package settings), and makes the process's default logger one that writes text to stderr
+// (see ReadSettings), and makes the process's default logger one that writes text to stderr
 // from --log-level on. It returns a usage error for unknown flags, bad values and
 // positional arguments, and ErrDone after it has printed the version or the settings.
 func Parse(fs *pflag.FlagSet, args []string) error {
@@ -76,7 +75,7 @@ func ParseCommand(program, fs *pflag.FlagSet, args []string, what string) (strin
 }
 
 // given are the settings of the process, for exitCode.
-var given atomic.Pointer[settings.Settings]
+var given atomic.Pointer[Settings]
 
 func parse(program, fs *pflag.FlagSet, args []string, what string, stdout, stderr io.Writer) error {
 	if slices.Equal(args, describe) {
@@ -84,14 +83,14 @@ func parse(program, fs *pflag.FlagSet, args []string, what string, stdout, stder
 	}
 	fs.SetOutput(stdout)
 	fs.Usage = func() { fmt.Fprint(stdout, fitted(usage(program, fs, what), stdout)) }
-	if err := flagvalue.Parse(fs, args); err != nil {
+	if err := input.ParseFlags(fs, args); err != nil {
 		return parseError(fs, err)
 	}
 	if show, _ := fs.GetBool("version"); show {
 		fmt.Fprintln(stdout, fs.Name(), ProgramVersion())
 		return ErrDone
 	}
-	all, err := settings.Read(program, fs)
+	all, err := ReadSettings(program, fs)
 	if err != nil {
 		return Usagef("%v", err)
 	}

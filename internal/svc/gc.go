@@ -6,7 +6,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
@@ -82,7 +82,7 @@ func (t *gcTuner) sample(allocated, live uint64) int {
 	}
 	headroomMax := gcHeadroomMax(min(live, t.liveBefore))
 	if t.recentBytes > t.recentObjects*gcLargeObjectBytes {
-		headroomMax = max(headroomMax, min(gcLargeObjectsBytes, uint64(hostmem.SurplusBytes()))) // no surplus if memory is scarce
+		headroomMax = max(headroomMax, min(gcLargeObjectsBytes, uint64(resources.SurplusMemoryBytes()))) // no surplus if memory is scarce
 	}
 	t.headroom = min(max(wanted, t.headroom-t.headroom/128), headroomMax)
 	percent := max(gcPercentIdle, int(100*t.headroom/max(live, minHeapBytes)))

@@ -7,7 +7,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
@@ -36,7 +36,7 @@ func memoryLimit(environment string, containerBytes, machineBytes uint64, leastB
 // of that constant. A process that hosts several services calls it with their sum.
 func SetMemoryLimit(leastBytes int64) {
 	root := os.DirFS("/")
-	limit := memoryLimit(os.Getenv("GOMEMLIMIT"), hostmem.ContainerBytes(root), hostmem.MachineBytes(root), leastBytes)
+	limit := memoryLimit(os.Getenv("GOMEMLIMIT"), resources.ContainerMemoryBytes(root), resources.MachineMemoryBytes(root), leastBytes)
 	if limit > 0 {
 		debug.SetMemoryLimit(limit)
 	}

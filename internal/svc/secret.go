@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // Bounds of a secret, without the white space around it.
@@ -38,7 +38,7 @@ func ReadSecrets(path string) (primary, secondary string, err error) {
 	if path == "" {
 		return "", "", Usagef("--secret-file is missing: routes always require the cluster secret; create one with: head -c 32 /dev/urandom | base64 > FILE")
 	}
-	text, err := textfile.Read(path)
+	text, err := input.ReadTextFile(path)
 	if err != nil {
 		return "", "", fmt.Errorf("--secret-file: %w", err)
 	}

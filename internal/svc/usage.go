@@ -11,23 +11,21 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
-	"github.com/kvorum/kvorum/internal/input/flaghelp"
-	"github.com/kvorum/kvorum/internal/svc/settings"
-	"github.com/kvorum/kvorum/internal/svc/spelling"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // usage is what --help prints.
 func usage(program, fs *pflag.FlagSet, what string) string {
-	example := settings.Variable(program, "log-level")
+	example := SettingVariable(program, "log-level")
 	return fmt.Sprintf("usage: %s [flags]\n%s\nFlags can also be set in a file, or in the environment: --log-level is %s there.\n",
-		strings.TrimSpace(fs.Name()+" "+what), flaghelp.Format(fs), example)
+		strings.TrimSpace(fs.Name()+" "+what), input.FormatFlags(fs), example)
 }
 
 // fitted wraps help to the width of a terminal. For other outputs, each flag stays on one line, which completion scripts parse.
 func fitted(help string, out io.Writer) string {
 	if f, ok := out.(*os.File); ok {
 		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil && size.Col > 0 {
-			return flaghelp.Wrap(help, int(size.Col))
+			return input.WrapHelp(help, int(size.Col))
 		}
 	}
 	return help
@@ -45,7 +43,7 @@ func parseError(fs *pflag.FlagSet, err error) error {
 	case errors.As(err, &unknown):
 		var names []string
 		fs.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-		if near := spelling.Nearest(unknown.GetSpecifiedName(), names); near != "" {
+		if near := input.NearestName(unknown.GetSpecifiedName(), names); near != "" {
 			return Usagef("%v: did you mean --%s?", err, near)
 		}
 	}

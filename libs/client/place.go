@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/shared/failpoint"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 	"github.com/kvorum/kvorum/libs/shared/retry"
-	"github.com/kvorum/kvorum/libs/shared/slots"
 )
 
 // A request for a name waits as long as the lease would live without renewal,
@@ -149,15 +149,15 @@ func (p *place) otherKindUnused() Compare {
 	if p.slot != nil {
 		return LockHeld(p.slot.name, 0)
 	}
-	return LockHeld(slots.Queue(p.name), 0)
+	return LockHeld(lockkey.SemaphoreQueue(p.name), 0)
 }
 
 // errOtherKind returns the error for a false otherKindUnused.
 func (p *place) errOtherKind() error {
 	if p.slot != nil {
-		return slots.ErrLock(p.slot.name)
+		return lockkey.ErrLock(p.slot.name)
 	}
-	return slots.ErrSemaphore(p.name)
+	return lockkey.ErrSemaphore(p.name)
 }
 
 // await asks until the place is the first of its queue.

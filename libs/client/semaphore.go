@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/shared/slots"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 )
 
 // Semaphore is a lock that a limited number of sessions hold at the same time. Its queue is fair. It
@@ -34,7 +34,7 @@ func SemaphoreHolder(text string) SemaphoreOption { return func(m *Semaphore) { 
 
 // NewSemaphore returns the semaphore of that name, for a session. limit must be at least 1.
 func NewSemaphore(s *Session, name string, limit int, opts ...SemaphoreOption) *Semaphore {
-	m := &Semaphore{s: s, name: slots.Queue(name), base: name, limit: limit}
+	m := &Semaphore{s: s, name: lockkey.SemaphoreQueue(name), base: name, limit: limit}
 	for _, o := range opts {
 		o(m)
 	}
@@ -47,7 +47,7 @@ func (m *Semaphore) Lock(ctx context.Context) (fence int64, err error) {
 	if err := m.check(); err != nil {
 		return 0, err
 	}
-	return m.takeSlot(ctx, slots.Value(m.limit, m.holder), false, &slot{name: m.base, limit: m.limit})
+	return m.takeSlot(ctx, lockkey.SlotValue(m.limit, m.holder), false, &slot{name: m.base, limit: m.limit})
 }
 
 // TryLock takes a slot if one is free. Otherwise ok is false; TryLock never waits in the queue. After an error, the caller holds
@@ -63,7 +63,7 @@ func (m *Semaphore) TryLock(ctx context.Context) (fence int64, ok bool, err erro
 			return 0, false, cmp.Or(m.s.Err(), err)
 		}
 		s.unchanged = CreateRevision(m.name + "/").Every().Less(queue.Revision() + 1)
-		fence, err = m.takeSlot(ctx, slots.Value(m.limit, m.holder), true, s)
+		fence, err = m.takeSlot(ctx, lockkey.SlotValue(m.limit, m.holder), true, s)
 		if api.KindOf(err) != errTaken.Kind { // errTaken means that another contender has joined since the snapshot
 			return fence, err == nil, err
 		}

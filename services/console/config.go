@@ -12,8 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/svc"
-	"github.com/kvorum/kvorum/internal/svc/hubflags"
-	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -33,7 +31,7 @@ type Config struct {
 	// Hub has the options for connecting through an external NATS server (a hub) that has a leaf link to the cluster. With
 	// credentials for the hub, the console has no login page, so Listen must be a loopback address or require client
 	// certificates.
-	Hub hubflags.Options
+	Hub svc.HubOptions
 
 	allowPlain     bool          // serve other machines without TLS although the nodes use TLS
 	certs          *certs.Source // the source of the certificates in TLS
@@ -113,8 +111,8 @@ func (c *Config) check() error {
 
 // checkTLS refuses to serve other machines without TLS if the connection to the nodes has it.
 func (c *Config) checkTLS() error {
-	if c.TLS == nil && !c.local() && !c.allowPlain && (c.NATSCerts != nil || c.Nodes != nil || protected.RequiresTLS(c.NATS)) {
-		return protected.PlainError(c.Listen)
+	if c.TLS == nil && !c.local() && !c.allowPlain && (c.NATSCerts != nil || c.Nodes != nil || svc.RequiresTLS(c.NATS)) {
+		return svc.PlainListenerError(c.Listen)
 	}
 	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/svc"
-	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/internal/system/tlslog"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -77,7 +76,7 @@ func (c *Config) checkUsers(ctx context.Context) error {
 	}
 	if c.TLS == nil && !c.allowPlain {
 		if demandsTLS(c.NATS) {
-			return protected.PlainError(c.Listen)
+			return svc.PlainListenerError(c.Listen)
 		}
 		c.Logger.Warn("passwords are sent unencrypted: set --cert-file and --key-file, unless the console is behind a TLS proxy")
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
 )
 
 // What cannot be done is refused with the codes and texts that clients know, and
@@ -53,7 +53,7 @@ func TestRefusals(t *testing.T) {
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6.1"}, unimplemented("kvorum: downgrade is not supported")},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: 7}, status.Error(codes.Unknown, "etcdserver: unknown method")},
 
-		{auth + "AuthEnable", &pb.AuthEnableRequest{}, authn.ErrNoKey},
+		{auth + "AuthEnable", &pb.AuthEnableRequest{}, etcdauth.ErrNoKey},
 		{auth + "Authenticate", &pb.AuthenticateRequest{Name: "root"}, rpctypes.ErrGRPCAuthNotEnabled},
 		{auth + "UserAdd", &pb.AuthUserAddRequest{}, rpctypes.ErrGRPCUserEmpty},
 		{auth + "UserGet", &pb.AuthUserGetRequest{}, rpctypes.ErrGRPCUserNotFound},

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/protocol/timing"
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
-	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdlimits"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 const (
@@ -78,7 +78,7 @@ func sharesOf(memory int64, inNode bool) shares {
 	heap := min(memory/4*3, debug.SetMemoryLimit(-1))
 	keys := max(heap/3, bytesShare)
 	s := shares{keys: keys, waiting: keys, reserve: (keys + 2) / 3, perWrite: streamWindowBytes}
-	if !hostmem.Scarce() {
+	if !resources.MemoryIsScarce() {
 		return s
 	}
 	s.perWrite = smallWindowBytes
@@ -98,13 +98,13 @@ func sharesOf(memory int64, inNode bool) shares {
 // newTurns returns a queue that lets large writes proceed while their total size is within bytes. Slow uploads can exceed that
 // size, which is safe because the type admission still bounds what reaches the nodes.
 func newTurns(bytes int64) *fair.Uploads {
-	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), hostmem.SurplusBytes()))
+	return fair.NewUploads(bytes).WithSpare(min(fair.BurstBytes(), resources.SurplusMemoryBytes()))
 }
 
 // newUploads returns the limit at which large writes wait before they are read and admitted.
-func newUploads(memory int64, st *store.Store, m *metrics) *uploads.Limit {
+func newUploads(memory int64, st *upstream.Store, m *metrics) *etcdlimits.Uploads {
 	s := sharesOf(memory, st.Node != "")
-	return &uploads.Limit{
+	return &etcdlimits.Uploads{
 		Turns: newTurns(min(fair.UploadBytes(), uploadBytesMax)), Sender: uploader,
 		Waiting: fair.NewPoolWithReserve(s.waiting, s.reserve), WaitingBytesMax: s.perWrite,
 		Failed: func(method string, err error) {

@@ -27,7 +27,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // Only the gateway itself can name another connection than the one that a call arrives on.
@@ -119,7 +119,7 @@ func TestWaitingWritesInASmallContainer(t *testing.T) {
 		senders, writes, size int
 		fits                  bool
 	}{{1, 2200, 17_000, true}, {1, 1200, 30_000, true}, {1, 570, 1 << 20, true}, {1, 700, 200_000, false}, {8, 2800, 17_000, false}} {
-		l, fits := newUploads(128<<20, &store.Store{Node: "a"}, nil), true
+		l, fits := newUploads(128<<20, &upstream.Store{Node: "a"}, nil), true
 		for i := range c.writes {
 			_, fits = l.Waiting.Take(fair.Named(strconv.Itoa(i%c.senders)), int64(min(c.size, l.WaitingBytesMax)))
 		}

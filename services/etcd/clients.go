@@ -17,10 +17,10 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/usage"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
-	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdlimits"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // clientsTimeout bounds a request that identifies a client or reports usage. A failed request is retried a second later.
@@ -28,15 +28,15 @@ const clientsTimeout = 2 * time.Second
 
 // newClients returns the client registry of a gateway. A gateway inside a node is named after the node, and any other gets a
 // random id.
-func newClients(st *store.Store) *clients.Registry {
-	return clients.New(cmp.Or(st.Node, strings.ToLower(rand.Text()[:6]))+usage.GatewaySuffix, clientStore{st})
+func newClients(st *upstream.Store) *etcdlimits.Registry {
+	return etcdlimits.NewRegistry(cmp.Or(st.Node, strings.ToLower(rand.Text()[:6]))+usage.GatewaySuffix, clientStore{st})
 }
 
-// clientStore implements clients.Store.
-type clientStore struct{ *store.Store }
+// clientStore implements etcdlimits.Store.
+type clientStore struct{ *upstream.Store }
 
 func (s clientStore) Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error) {
-	if token == authn.NoToken || (token == "" && !s.OnHub) {
+	if token == etcdauth.NoToken || (token == "" && !s.OnHub) {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, token), clientsTimeout)
@@ -82,7 +82,7 @@ func (i *interceptor) countStream(srv any, ss grpc.ServerStream, _ *grpc.StreamS
 	return err
 }
 
-func countRefusal(c *clients.Conn, err error) {
+func countRefusal(c *etcdlimits.Conn, err error) {
 	if code := status.Code(err); code == codes.ResourceExhausted || code == codes.PermissionDenied || code == codes.Unauthenticated || err == rpctypes.ErrGRPCUserEmpty {
 		c.Refused()
 	}

@@ -14,10 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/svc"
-	"github.com/kvorum/kvorum/internal/svc/hubflags"
 	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/internal/svc/policy"
-	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
@@ -44,7 +42,7 @@ type Config struct {
 	// AllowPlain also accepts clients without TLS. ClientCertAuth requires a client certificate
 	// from the CA of Certs.
 	AllowPlain, ClientCertAuth bool
-	// AllowAnonymous turns protected mode off: see package protected.
+	// AllowAnonymous turns protected mode off: see internal/svc/protected.go.
 	AllowAnonymous bool
 	// ProgressInterval is how often a watch that asked for it hears of progress
 	// while nothing changes.
@@ -56,7 +54,7 @@ type Config struct {
 	ProgressBeforeCompaction bool
 	// Hub is for NATS servers that are a hub's. With a subject prefix or credentials, all clients
 	// act as the user of the hub's link, so Listen must be loopback unless ClientCertAuth is set.
-	Hub hubflags.Options
+	Hub svc.HubOptions
 
 	// MaxRequestBytes bounds a write; 0: api.MaxRequestBytes. The nodes apply their own limit too.
 	MaxRequestBytes int
@@ -99,7 +97,7 @@ func Main(ctx context.Context, args []string) error {
 	files.ListenerFlags(fs)
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept clients without TLS although a certificate is set, or the nodes use TLS")
-	protected.Flag(fs, &cfg.AllowAnonymous)
+	svc.AllowAnonymousFlag(fs, &cfg.AllowAnonymous)
 	policy.Flag(fs, &cfg.MayDiffer)
 	monitor.Flag(fs, &cfg.MetricsListen)
 	check := fs.Bool("check", false, "check the health of the gateway at --listen and exit, with 0 if it is ready. With --client-cert-auth, it presents --cert-file")

@@ -15,10 +15,10 @@
 //	lock.go       Lock and Election, on etcd's own client-side recipes
 //	http.go       version and the JSON form of the API; with health.go and exposition.go
 //
-// Package internal/store is the connection to the nodes, and makes the headers of responses.
-// Packages internal/kv, internal/cluster and internal/maintenance are the services of those names.
+// Package internal/upstream is the connection to the nodes, and makes the headers of responses.
+// Package internal/kv is the KV service, and internal/etcdadmin has Cluster and Maintenance.
 // Package internal/convert validates and translates requests, responses and errors. Package
-// internal/mux serves gRPC and HTTP on one port, with or without TLS. Package internal/authn finds
+// internal/mux serves gRPC and HTTP on one port, with or without TLS. Package internal/etcdauth finds
 // out who calls, and is the Auth service.
 //
 // # What it guarantees

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // sample is the cluster at one scrape of a gateway that has a monitor of its own.
@@ -87,7 +87,7 @@ func (m *metrics) families() []monitor.Family[*sample] {
 
 // measure asks the reachable members for their measurements, at the same time. It leaves out those
 // that do not answer, or whose release has none.
-func measure(ctx context.Context, st *store.Store, members []*kvpb.Member) []*kvpb.StatusResponse {
+func measure(ctx context.Context, st *upstream.Store, members []*kvpb.Member) []*kvpb.StatusResponse {
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), st.Timing.Survey())
 	defer cancel()
 	answers := make([]*kvpb.StatusResponse, len(members))

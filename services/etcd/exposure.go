@@ -9,11 +9,10 @@ import (
 
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/svc/policy"
-	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // authInterval is how often an exposed gateway asks whether authentication is enabled. It cannot wait for its connection to
@@ -23,7 +22,7 @@ const authInterval = time.Second
 const ownLoginAdvice = "connect to the nodes with --secret-file instead, set --client-cert-auth, or listen on loopback"
 
 // exposed reports whether clients on other machines can connect without a certificate.
-func (c *Config) exposed() bool { return !c.ClientCertAuth && !protected.Loopback(c.Listen) }
+func (c *Config) exposed() bool { return !c.ClientCertAuth && !svc.IsLoopback(c.Listen) }
 
 // openAt returns the listener's address if it gives other machines full access while authentication is disabled, and otherwise
 // "". It also returns "" for a gateway inside a node, because the node reports that listener itself.
@@ -41,8 +40,8 @@ func (c *Config) checkExposure() error {
 		return nil
 	case strings.Contains(c.NATS, "@"):
 		return svc.Usagef("--nats contains a login, which every client of --listen %s would share: %s", c.Listen, ownLoginAdvice)
-	case c.plain() && (c.NATSCerts != nil || c.Nodes != nil || protected.RequiresTLS(c.NATS)):
-		return protected.PlainError(c.Listen)
+	case c.plain() && (c.NATSCerts != nil || c.Nodes != nil || svc.RequiresTLS(c.NATS)):
+		return svc.PlainListenerError(c.Listen)
 	case c.natsCertificate && !slices.Contains(c.MayDiffer, policy.ClientCertAuth):
 		return svc.Usagef("the gateway presents --nats-cert-file to the nodes, but --listen %s would admit other machines without a certificate: "+
 			"set --client-cert-auth, or --may-differ client-cert-auth if that is intended", c.Listen)
@@ -55,12 +54,12 @@ func (c *Config) plain() bool { return c.Certs == nil && c.TLS == nil && !c.Allo
 
 // checkConnection is checkExposure for what only the connection shows: a node may require TLS of any URL, and the leaf link of
 // a NATS server in between may log in as a user.
-func (c *Config) checkConnection(ctx context.Context, st *store.Store) error {
+func (c *Config) checkConnection(ctx context.Context, st *upstream.Store) error {
 	if !c.exposed() || c.Node != nil {
 		return nil
 	}
 	if _, err := st.Client.Conn().TLSConnectionState(); err == nil && c.plain() {
-		return protected.PlainError(c.Listen)
+		return svc.PlainListenerError(c.Listen)
 	}
 	for ctx.Err() == nil {
 		auth, err := st.Client.AuthStatus(ctx)

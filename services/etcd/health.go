@@ -12,13 +12,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kvorum/kvorum/internal/svc/monitor"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // handleHealth adds etcd's health checks with their paths, parameters and texts.
 // Only the alarms of the leader and of the gateway's node count: what another node has does not hinder the
 // clients of this gateway.
-func handleHealth(mux *http.ServeMux, st *store.Store) {
+func handleHealth(mux *http.ServeMux, st *upstream.Store) {
 	health := monitor.Health(func(ctx context.Context, excluded []string, serializable bool) string {
 		return unhealthy(ctx, st, excluded, serializable)
 	})
@@ -35,7 +35,7 @@ func handleHealth(mux *http.ServeMux, st *store.Store) {
 
 // unhealthy is why the store does not serve, "" if it does. With serializable it
 // may be without a leader.
-func unhealthy(ctx context.Context, st *store.Store, excluded []string, serializable bool) string {
+func unhealthy(ctx context.Context, st *upstream.Store, excluded []string, serializable bool) string {
 	v, err := st.SurveyLeader(ctx)
 	if err != nil {
 		return "RANGE ERROR:" + status.Convert(err).Message()
@@ -54,7 +54,7 @@ func unhealthy(ctx context.Context, st *store.Store, excluded []string, serializ
 	return ""
 }
 
-func leaderCorrupt(ctx context.Context, st *store.Store) error {
+func leaderCorrupt(ctx context.Context, st *upstream.Store) error {
 	v, err := st.SurveyLeader(ctx)
 	if err != nil {
 		return errors.New(status.Convert(err).Message())

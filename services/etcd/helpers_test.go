@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // compactedText is the text of etcd's error for a compacted revision.
@@ -37,9 +37,9 @@ func putOfSize(n int) *pb.PutRequest {
 }
 
 // fakeStore is a store whose only node answers as told.
-func fakeStore(t testing.TB, told testkit.Answers) *store.Store {
+func fakeStore(t testing.TB, told testkit.Answers) *upstream.Store {
 	t.Helper()
-	s := &store.Store{Client: testkit.Connect(t, told)}
+	s := &upstream.Store{Client: testkit.Connect(t, told)}
 	must.OK(t, must.Err(s.Status(t.Context(), "")))
 	return s
 }

@@ -16,13 +16,13 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdadmin"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // newHandler answers what is not gRPC. The JSON form of the API goes through
 // conn, to the gateway itself.
-func newHandler(st *store.Store, m *metrics, conn *grpc.ClientConn) (http.Handler, error) {
+func newHandler(st *upstream.Store, m *metrics, conn *grpc.ClientConn) (http.Handler, error) {
 	forms, err := jsonAPI(conn)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func jsonAPI(conn *grpc.ClientConn) (http.Handler, error) {
 }
 
 func serveVersion(w http.ResponseWriter, _ *http.Request) {
-	answer, err := json.Marshal(version.Versions{Server: version.Version, Cluster: maintenance.ClusterVersion.String(), Storage: maintenance.ClusterVersion.String()})
+	answer, err := json.Marshal(version.Versions{Server: version.Version, Cluster: etcdadmin.ClusterVersion.String(), Storage: etcdadmin.ClusterVersion.String()})
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

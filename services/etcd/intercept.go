@@ -8,18 +8,18 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	_ "google.golang.org/grpc/encoding/gzip" // some clients compress; store.ReceiveBytesMax bounds what comes out
+	_ "google.golang.org/grpc/encoding/gzip" // some clients compress; upstream.ReceiveBytesMax bounds what comes out
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
-	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdlimits"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 )
 
@@ -28,10 +28,10 @@ import (
 // is one. It also finds out who calls.
 type interceptor struct {
 	leader     leadership
-	logins     *authn.Logins
+	logins     *etcdauth.Logins
 	streams    streams
 	metrics    *metrics
-	clients    *clients.Registry
+	clients    *etcdlimits.Registry
 	admission  admission
 	protection *protection
 }
@@ -40,7 +40,7 @@ type interceptor struct {
 // limited, as in etcd: an API server of Kubernetes opens thousands.
 func (i *interceptor) options() []grpc.ServerOption {
 	window, readBuffer := int32(streamWindowBytes), readBufferBytes
-	if hostmem.Scarce() {
+	if resources.MemoryIsScarce() {
 		window, readBuffer = smallWindowBytes, smallReadBufferBytes
 	}
 	return []grpc.ServerOption{

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // TestKV runs on one real node: what etcd's client gets.
@@ -132,7 +132,7 @@ func (s *stack) testLimits(t *testing.T) {
 		"OK ": put(putOfSize(api.MaxRequestBytes)),
 		"InvalidArgument kvorum: the key has 4097 bytes, more than 4096":                 put(&pb.PutRequest{Key: long}),
 		"InvalidArgument etcdserver: duplicate key given in txn request":                 txn(&pb.TxnRequest{Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: long[:1]}), putOp(&pb.PutRequest{Key: long[:1]})}}),
-		"ResourceExhausted grpc: received message larger than max (2097165 vs. 2097152)": put(&pb.PutRequest{Key: long[:1], Value: make([]byte, store.ReceiveBytesMax+5)}),
+		"ResourceExhausted grpc: received message larger than max (2097165 vs. 2097152)": put(&pb.PutRequest{Key: long[:1], Value: make([]byte, upstream.ReceiveBytesMax+5)}),
 	} {
 		if text(err) != want {
 			t.Errorf("%s, want %s", text(err), want)
@@ -149,7 +149,7 @@ func (s *stack) testDeadlines(t *testing.T) {
 	// A deadline that is far away is no reason to keep a client that long.
 	far, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	within := new(store.Store).Bounded(far)
+	within := new(upstream.Store).Bounded(far)
 	if end, ok := within.Deadline(); ok {
 		t.Errorf("the client would wait for %v, and not for its own timeout", time.Until(end))
 	}

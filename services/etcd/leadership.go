@@ -9,7 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 // leadership knows whether the store has a leader. All who want to know
 // share a question or two a second, and while nobody does none is asked.
 type leadership struct {
-	store       *store.Store
+	store       *upstream.Store
 	partitioned func() bool // Config.Partitioned
 
 	mu    sync.Mutex                // held while the store is asked: who comes meanwhile gets the same answer

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/leaseinfo"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // Bounds of a lease's time to live, etcd's: less is raised to the least, which
@@ -33,12 +33,12 @@ const minChosenLease = 1 << 60
 
 // leaseServer is the Lease service.
 type leaseServer struct {
-	store    *store.Store
+	store    *upstream.Store
 	renewers renewers
 	pb.UnimplementedLeaseServer
 }
 
-func newLeaseServer(st *store.Store, cutOff func() bool) *leaseServer {
+func newLeaseServer(st *upstream.Store, cutOff func() bool) *leaseServer {
 	s := &leaseServer{store: st}
 	s.renewers = renewers{send: s.renew, timing: st.Timing, cutOff: cutOff}
 	return s

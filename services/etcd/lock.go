@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
 )
 
 // The Lock and Election services are what clients can do themselves with package
@@ -163,7 +163,7 @@ func passOn(ctx context.Context, c *clientv3.Client) (context.Context, *clientv3
 		ctx = metadata.AppendToOutgoingContext(ctx, metadataSender, fair.SenderOf(ctx).Name)
 		return ctx, c
 	}
-	his := clientv3.NewCtxClient(metadata.AppendToOutgoingContext(context.Background(), authn.MetadataSession, token))
+	his := clientv3.NewCtxClient(metadata.AppendToOutgoingContext(context.Background(), etcdauth.MetadataSession, token))
 	his.KV, his.Lease, his.Watcher = c.KV, c.Lease, c.Watcher
-	return metadata.AppendToOutgoingContext(ctx, authn.MetadataSession, token), his
+	return metadata.AppendToOutgoingContext(ctx, etcdauth.MetadataSession, token), his
 }

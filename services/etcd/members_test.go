@@ -18,7 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 	"github.com/kvorum/kvorum/services/node"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -172,7 +172,7 @@ func TestLeaderRefuses(t *testing.T) {
 func TestHeadersOfNewNodes(t *testing.T) {
 	nodes := newFakeNodes(t)
 	c := mustconnect.Client(t, nodes.url)
-	s := &store.Store{Client: c}
+	s := &upstream.Store{Client: c}
 	must.OK(t, must.Err(s.Status(t.Context(), "")))
 	nodes.change(func(all []*kvpb.StatusResponse) {
 		all[0].Members = append(all[0].Members[1:], &kvpb.Member{Name: "node-4", Id: 14})

@@ -18,14 +18,14 @@ import (
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // metrics count calls by method. Names, labels and bounds are those of etcd.
 type metrics struct {
-	monitor *monitor.Monitor            // see expose
-	store   atomic.Pointer[store.Store] // nil until a node has answered
-	methods map[string]*method          // by full name; complete before the first call
+	monitor *monitor.Monitor               // see expose
+	store   atomic.Pointer[upstream.Store] // nil until a node has answered
+	methods map[string]*method             // by full name; complete before the first call
 	bytes   mux.Traffic
 	leaders leaderCounter
 

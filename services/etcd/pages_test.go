@@ -18,8 +18,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/kv"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 const pageKeys = 12 // of pagingStore
@@ -76,7 +76,7 @@ func (s *pagingStore) answer(m *nats.Msg) *nats.Msg {
 	return testkit.Answer(s.t, resp)
 }
 
-func (s *pagingStore) start() *store.Store {
+func (s *pagingStore) start() *upstream.Store {
 	return fakeStore(s.t, testkit.Answers{api.SubjectRange: s.answer})
 }
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // failingKV fails its first put with err, if that is set.
@@ -64,7 +64,7 @@ func TestClientRepeatsOnlyWritesWithoutEffect(t *testing.T) {
 func TestKeepAliveLeavesALeaderlessNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		l := &leadership{store: new(store.Store), partitioned: func() bool { return false }, until: began.Add(time.Hour)}
+		l := &leadership{store: new(upstream.Store), partitioned: func() bool { return false }, until: began.Add(time.Hour)}
 		l.lost.Store(&began)
 		r := &renewer{sending: true, cutOff: l.cutOff}
 		_, err := r.renewed(t.Context(), must.In(t).Get(r.join(7)))

@@ -18,7 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/usage"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // refusedPolicyPause is how long the gateway stops reporting its settings (policy) after the node has refused a report, unless
@@ -38,7 +38,7 @@ func (c *Config) policy(name string) *kvpb.Policy {
 
 // reportPolicy regularly sends the gateway's settings (policy) to a node, until ctx ends. It is for a gateway that runs in its
 // own process.
-func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, address net.Addr, guard *protection) {
+func reportPolicy(ctx context.Context, cfg Config, st *upstream.Store, id string, address net.Addr, guard *protection) {
 	host, _ := os.Hostname() // if this fails, the address alone names the gateway
 	var refused time.Time
 	var refusedOn uint64
@@ -60,7 +60,7 @@ func reportPolicy(ctx context.Context, cfg Config, st *store.Store, id string, a
 // followRevocations merges the certificate revocation lists of the connected node with the gateway's own, once for each
 // connection to a node. It returns when a node has sent or refused the lists for the first time, and continues in the background
 // until ctx ends.
-func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
+func followRevocations(ctx context.Context, cfg Config, st *upstream.Store) {
 	var merged uint64 // the last connection whose lists were merged, counted from 1
 	merge := func() {
 		connection := st.Client.Conn().Stats().Reconnects + 1
@@ -85,7 +85,7 @@ func followRevocations(ctx context.Context, cfg Config, st *store.Store) {
 
 // awaitRevocations asks for a page of the certificate revocation lists. It retries until a node sends the page, until the node or
 // a NATS server in between refuses the request, or until ctx ends.
-func awaitRevocations(ctx context.Context, st *store.Store, ask *kvpb.RevocationsPage, log *slog.Logger) (*kvpb.RevocationsPage, error) {
+func awaitRevocations(ctx context.Context, st *upstream.Store, ask *kvpb.RevocationsPage, log *slog.Logger) (*kvpb.RevocationsPage, error) {
 	for {
 		resp := new(kvpb.GatewayResponse)
 		err := st.Client.Call(ctx, api.SubjectGateway, &kvpb.GatewayRequest{Id: usage.GatewaySuffix, Revocations: ask}, resp)

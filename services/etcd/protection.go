@@ -18,16 +18,16 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/internal/svc/policy"
-	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/usage"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // healthMethods begins the names of gRPC's health checks, which stay open.
@@ -44,7 +44,7 @@ var metadataStranger = "kvorum-stranger-" + strings.ToLower(rand.Text())
 // protection implements protected mode. It applies to strangers: callers without a verified client certificate that are on other
 // machines, or behind a proxy on this one. The nodes cannot do that, because they see only the gateway's connection.
 type protection struct {
-	store *store.Store
+	store *upstream.Store
 	log   *slog.Logger
 	on    bool
 	// authEnabled and authDisabled are as of the last authInterval. Neither is set while the gateway does not ask: see followAuth.
@@ -53,7 +53,7 @@ type protection struct {
 	logged                    rate.Sometimes
 }
 
-func newProtection(cfg *Config, st *store.Store) *protection {
+func newProtection(cfg *Config, st *upstream.Store) *protection {
 	return &protection{store: st, log: cfg.Logger, on: !cfg.AllowAnonymous, strangerCalled: wait.NewSignal(), logged: rate.Sometimes{Interval: time.Minute}}
 }
 
@@ -63,7 +63,7 @@ func isStranger(r *http.Request) bool {
 		return false
 	}
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	return !ok || !protected.Local(r.RemoteAddr, local.String()) || protected.Forwarded(r.Header.Values)
+	return !ok || !svc.IsLocal(r.RemoteAddr, local.String()) || svc.IsForwarded(r.Header.Values)
 }
 
 // markStranger is the metadata of a request to the JSON API, whose peer and certificate the gRPC server does not see.
@@ -90,7 +90,7 @@ func (p *protection) appliesTo(ctx context.Context) bool {
 	if secure, _ := from.AuthInfo.(credentials.TLSInfo); len(secure.State.VerifiedChains) > 0 {
 		return false
 	}
-	return from.LocalAddr == nil || !protected.Local(from.Addr.String(), from.LocalAddr.String()) || protected.Forwarded(header)
+	return from.LocalAddr == nil || !svc.IsLocal(from.Addr.String(), from.LocalAddr.String()) || svc.IsForwarded(header)
 }
 
 // admit refuses a stranger's call while authentication is disabled. ctx has the caller's identity.
@@ -98,7 +98,7 @@ func (p *protection) appliesTo(ctx context.Context) bool {
 // Only a caller that has logged in may rely on authEnabled. For any other, admit asks the nodes, which would permit everything from
 // the moment when authentication is disabled.
 func (p *protection) admit(ctx context.Context, method string) error {
-	if !p.appliesTo(ctx) || strings.HasPrefix(method, healthMethods) || p.authEnabled.Load() && authn.HasSession(ctx) {
+	if !p.appliesTo(ctx) || strings.HasPrefix(method, healthMethods) || p.authEnabled.Load() && etcdauth.HasSession(ctx) {
 		return nil
 	}
 	return p.admitStranger(ctx, connectionOf(ctx))

@@ -19,8 +19,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // onWrite is a log that calls a function for each line.
@@ -80,7 +80,7 @@ func TestGatewayDoesNotWaitForRevocationsThatItsHubDenies(t *testing.T) {
 	if !hub.ReadyForConnections(time.Minute) {
 		t.Fatal("the hub does not start")
 	}
-	st := &store.Store{Client: mustconnect.Client(t, hub.ClientURL(), client.Timeout(100*time.Millisecond))}
+	st := &upstream.Store{Client: mustconnect.Client(t, hub.ClientURL(), client.Timeout(100*time.Millisecond))}
 	ctx, cancel := context.WithCancel(t.Context()) // a deadline would replace the client's timeout
 	defer time.AfterFunc(time.Minute, cancel).Stop()
 	log := slog.New(slog.DiscardHandler)

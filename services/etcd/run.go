@@ -20,22 +20,20 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/svc"
-	"github.com/kvorum/kvorum/internal/system/descriptors"
+	"github.com/kvorum/kvorum/internal/system/resources"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/etcd/hub"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
-	"github.com/kvorum/kvorum/services/etcd/internal/cluster"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdadmin"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdlimits"
 	"github.com/kvorum/kvorum/services/etcd/internal/kv"
-	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
-	"github.com/kvorum/kvorum/services/etcd/internal/uploads"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 const (
@@ -123,13 +121,13 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		go reportPolicy(ctx, cfg, st, s.calls.clients.ID(), l.Addr(), s.calls.protection)
 	} else {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String())
-		l = descriptors.Limit(l, cfg.Logger)
+		l = resources.LimitListener(l, cfg.Logger)
 	}
 	return s.serve(ctx, &cfg, l, self.Listener)
 }
 
 // tellReady logs once that the store behind the gateway serves.
-func tellReady(ctx context.Context, st *store.Store, log *slog.Logger) {
+func tellReady(ctx context.Context, st *upstream.Store, log *slog.Logger) {
 	for st.Confirm(ctx, false) != nil {
 		if !wait.Sleep(ctx, time.Second) {
 			return
@@ -141,11 +139,11 @@ func tellReady(ctx context.Context, st *store.Store, log *slog.Logger) {
 // connect waits until a node answers, however long that takes: the nodes may have
 // been started at the same time. It is nil if ctx ends before. Clients that connect
 // meanwhile wait as well.
-func connect(ctx context.Context, cfg Config) *store.Store {
+func connect(ctx context.Context, cfg Config) *upstream.Store {
 	for ctx.Err() == nil {
 		c, err := client.Connect(ctx, cfg.NATS, cfg.connection()...)
 		if err == nil {
-			st := &store.Store{Client: c, Keyed: cfg.Key != "", OnHub: cfg.Hub.OnHub(), ExtraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
+			st := &upstream.Store{Client: c, Keyed: cfg.Key != "", OnHub: cfg.Hub.OnHub(), ExtraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
 			st.Timing = timing.Scale(cfg.ElectionTimeout)
 			if cfg.Node != nil {
 				st.Node = c.Conn().ConnectedServerName()
@@ -156,7 +154,7 @@ func connect(ctx context.Context, cfg Config) *store.Store {
 			c.Close()
 		}
 		if kind := api.KindOf(err); kind == api.KindUnauthenticated || kind == api.KindLoginFailed && cfg.Key == "" && cfg.NATSCerts != nil {
-			err = store.Unauthenticated(cfg.Hub.OnHub())
+			err = upstream.Unauthenticated(cfg.Hub.OnHub())
 		}
 		cfg.Logger.Warn("no node is reachable yet: retrying", "nats", svc.RedactURLs(cfg.NATS), "error", err)
 		wait.Sleep(ctx, connectPause)
@@ -168,8 +166,8 @@ func connect(ctx context.Context, cfg Config) *store.Store {
 type servers struct {
 	calls   interceptor
 	grpc    *grpc.Server
-	uploads *uploads.Limit   // of grpc
-	mixed   *httpgrpc.Server // the same services, for connections that http serves
+	uploads *etcdlimits.Uploads // of grpc
+	mixed   *mux.GRPCOverHTTP   // the same services, for connections that http serves
 	http    *http.Server
 	health  *health.Server
 	watches *hub.Hub
@@ -178,27 +176,27 @@ type servers struct {
 }
 
 // newServers makes the servers of a gateway that listens at address.
-func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address net.Addr) (*servers, error) {
+func newServers(cfg Config, st *upstream.Store, m *metrics, self *mux.Loop, address net.Addr) (*servers, error) {
 	s := &servers{tls: mux.NewTerminator(cfg.TLS, cfg.AllowPlain, cfg.Logger), gone: cfg.Gone, health: health.NewServer(), watches: st.NewHub(cfg.Logger)}
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.metrics = st, m
 	s.calls.leader.partitioned = cfg.Partitioned
 	s.calls.protection = newProtection(&cfg, st)
-	s.calls.logins = authn.NewLogins(st)
+	s.calls.logins = etcdauth.NewLogins(st)
 	s.calls.clients = newClients(st)
 	memory := budget.MemoryBytes()
 	s.calls.admission, s.uploads = newAdmission(memory), newUploads(memory, st, m)
-	if err := uploads.Verify(); err != nil {
+	if err := etcdlimits.VerifyUploads(); err != nil {
 		cfg.Logger.Warn("large writes do not wait in their clients, so a burst of them can exhaust the memory", "error", err)
 	}
 	s.grpc = grpc.NewServer(s.calls.options()...)
-	s.mixed = httpgrpc.New(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
+	s.mixed = mux.NewGRPCOverHTTP(st.ReceiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kv.Server{Store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, protection: s.calls.protection, interval: cfg.ProgressInterval})
-	pb.RegisterClusterServer(s, &cluster.Server{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
-	pb.RegisterMaintenanceServer(s, maintenance.NewServer(st, cfg.Logger))
-	pb.RegisterAuthServer(s, authn.NewServer(st, cfg.Logger, cfg.Key != ""))
+	pb.RegisterClusterServer(s, &etcdadmin.ClusterServer{Store: st, Advertise: cfg.Advertise, Address: address.String(), TLS: cfg.TLS != nil, Inside: cfg.Node != nil})
+	pb.RegisterMaintenanceServer(s, etcdadmin.NewMaintenanceServer(st, cfg.Logger))
+	pb.RegisterAuthServer(s, etcdauth.NewServer(st, cfg.Logger, cfg.Key != ""))
 	v3lockpb.RegisterLockServer(s, &lockServer{client: self.Client})
 	v3electionpb.RegisterElectionServer(s, &electionServer{client: self.Client})
 	grpc_health_v1.RegisterHealthServer(s, s.health)
@@ -207,7 +205,7 @@ func newServers(cfg Config, st *store.Store, m *metrics, self *mux.Loop, address
 	if err != nil {
 		return nil, err
 	}
-	handler = uploads.LimitJSON(newTurns(fair.UploadBytes()), s.calls.protection.failHealth(handler))
+	handler = etcdlimits.LimitJSONUploads(newTurns(fair.UploadBytes()), s.calls.protection.failHealth(handler))
 	s.http = newHTTPServer(s.mixed.Handler(s.calls.admission.responses.TrackJSON(handler)), cfg.Logger)
 	return s, nil
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
 )
 
 // metadataSender is the gRPC metadata key that carries the name of the client's connection when the gateway calls itself. The key
@@ -44,13 +44,13 @@ func identify(ctx context.Context, call *fair.Call) {
 // so a client can pose as another user and use that user's share of the waiting writes. The result must be used only for
 // scheduling, never for authorization.
 func uploader(ctx context.Context) fair.Sender {
-	return fair.Named(cmp.Or(userOf(authn.TokenFrom(ctx)), newCall(ctx).Sender.Name))
+	return fair.Named(cmp.Or(userOf(etcdauth.TokenFrom(ctx)), newCall(ctx).Sender.Name))
 }
 
 // userOf returns a string that identifies the user of a token, or "" if there is no token. Tokens that the nodes issue start with
 // the user's id. For a JWT, the result is the whole token.
 func userOf(token string) string {
-	if token == authn.NoToken {
+	if token == etcdauth.NoToken {
 		return ""
 	}
 	if !strings.HasPrefix(token, "ey") {

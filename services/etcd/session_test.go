@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
 )
 
 // A certificate's stream gets a session token, also after a password change has revoked the
@@ -27,7 +27,7 @@ func TestCertificateSessions(t *testing.T) {
 	root := logIn(t, s.address, "root")
 	st := connect(ctx, Config{NATS: s.nats, Key: testKey, Logger: slog.New(slog.DiscardHandler)})
 	defer st.Client.Close()
-	logins := authn.NewLogins(st)
+	logins := etcdauth.NewLogins(st)
 	certificate := &x509.Certificate{Subject: pkix.Name{CommonName: "ann"}}
 	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}, VerifiedChains: [][]*x509.Certificate{{certificate}}}
 	asAnn := peer.NewContext(ctx, &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})

@@ -23,7 +23,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/etcd/internal/maintenance"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdadmin"
 	"github.com/kvorum/kvorum/services/etcd/internal/testkit"
 )
 
@@ -35,7 +35,7 @@ func TestSnapshot(t *testing.T) {
 		return []*kvpb.KeyValue{{Key: []byte(key), Value: make([]byte, 100_000), CreateRevision: mod, ModRevision: mod, Version: 1}}
 	}
 	tries := 0
-	s := maintenance.NewServer(fakeStore(t, testkit.Answers{api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
+	s := etcdadmin.NewMaintenanceServer(fakeStore(t, testkit.Answers{api.SubjectBackup: func(m *nats.Msg) *nats.Msg {
 		ask := &kvpb.BackupRequest{}
 		if err := proto.Unmarshal(m.Data, ask); err != nil {
 			t.Error(err)
@@ -90,7 +90,7 @@ func TestSnapshotFallback(t *testing.T) {
 					return c.page
 				},
 			})
-			s := maintenance.NewServer(st, slog.New(slog.DiscardHandler))
+			s := etcdadmin.NewMaintenanceServer(st, slog.New(slog.DiscardHandler))
 			var db bytes.Buffer
 			err := s.Snapshot(&pb.SnapshotRequest{}, &snapshotStream{ctx: testContext(t), to: &db})
 			if status.Code(err) != c.want || (db.Len() > 0) != (err == nil) {

@@ -7,14 +7,14 @@ import (
 
 	mustconnect "github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // A health check asks the gateway's node and the leader, and never another node, which may hang.
 func TestHealthAsksNoOtherFollower(t *testing.T) {
 	ctx, nodes := testContext(t), newFakeNodes(t)
 	c := mustconnect.Client(t, nodes.url)
-	st := &store.Store{Client: c, Node: "node-3"}
+	st := &upstream.Store{Client: c, Node: "node-3"}
 	if reason := unhealthy(ctx, st, nil, false); reason != "" {
 		t.Fatal(reason)
 	}

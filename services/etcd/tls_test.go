@@ -20,9 +20,9 @@ import (
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/certs/authority"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/services/etcd/internal/authn"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdauth"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // TestTLS: gRPC and HTTP share the port as without it, and a certificate is a login.
@@ -75,7 +75,7 @@ func TestTLS(t *testing.T) {
 		t.Errorf("ann locks: %v", err)
 	}
 	events(t, ann.Watch(ctx, "a", clientv3.WithRev(1)), 1)
-	proxied := metadata.AppendToOutgoingContext(ctx, authn.MetadataProxied, "application/json")
+	proxied := metadata.AppendToOutgoingContext(ctx, etcdauth.MetadataProxied, "application/json")
 	if _, err := pb.NewKVClient(conn).Range(proxied, &pb.RangeRequest{Key: []byte("a")}); !same(err, rpctypes.ErrGRPCUserEmpty) {
 		t.Errorf("a proxy with ann's certificate: %v", err)
 	}
@@ -129,7 +129,7 @@ func checkProxy(t *testing.T, address string, user *tls.Config) {
 	watch, err := pb.NewWatchClient(conn).Watch(ctx)
 	must.OK(t, err)
 	// A stream may receive more in all than one message may hold.
-	create := &pb.WatchCreateRequest{Key: []byte("a"), Filters: make([]pb.WatchCreateRequest_FilterType, store.ReceiveBytesMax/4)}
+	create := &pb.WatchCreateRequest{Key: []byte("a"), Filters: make([]pb.WatchCreateRequest_FilterType, upstream.ReceiveBytesMax/4)}
 	for range 6 {
 		must.OK(t, watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
 		if resp, err := watch.Recv(); err != nil || !resp.Created || resp.Canceled {

@@ -18,16 +18,16 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/hub"
-	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/etcdlimits"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // watchServer is the Watch service.
 type watchServer struct {
-	store      *store.Store
+	store      *upstream.Store
 	hub        *hub.Hub
-	clients    *clients.Registry
+	clients    *etcdlimits.Registry
 	interval   time.Duration // see Config.ProgressInterval
 	protection *protection
 	pb.UnimplementedWatchServer
@@ -37,9 +37,9 @@ type watchServer struct {
 type watchStream struct {
 	*hub.Stream
 	hub        *hub.Hub
-	store      *store.Store
+	store      *upstream.Store
 	rpc        grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
-	counted    *clients.Stream
+	counted    *etcdlimits.WatchStream
 	protection *protection
 
 	authorized bool // the nodes have accepted the stream's token before; hear owns it
@@ -139,7 +139,7 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 // may tells, in etcd's words, why the caller may not read a range, if he may not.
 func (w *watchStream) may(ctx context.Context, key, end string) (refusal string, err error) {
 	ask := &kvpb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), CountOnly: true, KeysOnly: true} // with both, it waits for no bucket's deletion
-	if _, err = w.store.Call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); store.IsRefused(err) {
+	if _, err = w.store.Call(ctx, api.SubjectRange, ask, new(kvpb.RangeResponse)); upstream.IsRefused(err) {
 		return err.Error(), nil
 	}
 	if err == nil && client.TokenOf(ctx) == "" {

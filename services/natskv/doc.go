@@ -31,7 +31,5 @@
 // uses them too. The other parts are:
 //
 //	internal/backend   requests to the store
-//	internal/events    the newest changes, for all consumers
 //	internal/consumer  watches, key listings and histories
-//	internal/failover  the inboxes of other nodes' consumers
 package natskv

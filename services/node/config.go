@@ -20,7 +20,6 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/issuers"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 
@@ -80,13 +79,13 @@ type Config struct {
 	AllowPlain bool
 	// ClientCertAuth requires a certificate from the CA at every client listener.
 	ClientCertAuth bool
-	// AllowAnonymous turns protected mode off: see package protected.
+	// AllowAnonymous turns protected mode off: see internal/svc/protected.go.
 	AllowAnonymous bool
 	// WebTokens, if not nil, are the tokens of users, beside those of the nodes' own.
 	WebTokens *webTokens
 	// IssuersFile lists the issuers of workload tokens, and is read again when it changes; empty: none.
 	IssuersFile string
-	issuers     *issuers.Set // of IssuersFile: see openIssuers
+	issuers     *authn.Issuers // of IssuersFile: see openIssuers
 	// MayDiffer names the flags in which this node differs from the others on purpose.
 	MayDiffer []string
 	// TokenTTL is the lifetime of an authentication token; 0: 24 hours.

@@ -15,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/internal/svc/policy"
-	"github.com/kvorum/kvorum/internal/svc/protected"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/statefulset"
@@ -81,7 +80,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	files.GatewaysCRLFlag(fs)
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept NATS and etcd clients without TLS although a certificate is set")
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
-	protected.Flag(fs, &cfg.AllowAnonymous)
+	svc.AllowAnonymousFlag(fs, &cfg.AllowAnonymous)
 	jwtKey := fs.String("jwt-key-file", "", "file with the JWT key, the same on every node. With a signing key, logins return JWTs; with a public key, nodes only verify them")
 	fs.StringVar(&cfg.IssuersFile, "issuers-file", "", "YAML file with the Kubernetes and OIDC issuers whose tokens may log in, the same on every node; reloaded when it changes")
 	fs.Var(newTTLFlag(&cfg.TokenTTL), "auth-token-ttl", "lifetime of the authentication tokens that this node issues, as a duration or in seconds; etcd gateways count it from the last use")

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/svc/monitor"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/server"
 )
 
@@ -25,7 +25,7 @@ type sample struct {
 	state    *mvcc.Published
 	load     server.Load
 	busOf    map[string]natsbus.Load
-	users    []clients.Series
+	users    []limits.Series
 }
 
 type progress struct {

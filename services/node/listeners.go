@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
-	"github.com/kvorum/kvorum/internal/svc/protected"
+	"github.com/kvorum/kvorum/internal/svc"
 )
 
 // listenerFlags defines the flags of the WebSocket and leaf node listeners.
@@ -26,7 +26,7 @@ func (c *Config) findExposed() (exposed []string) {
 	for _, l := range []struct{ protocol, address string }{
 		{"nats", c.Listen}, {"websocket", c.Doors.Websocket}, {"leaf", c.Doors.Leaf}, {"etcd", c.EtcdListen},
 	} {
-		if l.address != "" && !protected.Loopback(l.address) {
+		if l.address != "" && !svc.IsLoopback(l.address) {
 			exposed = append(exposed, l.protocol+" "+l.address)
 		}
 	}

@@ -11,19 +11,16 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/node/internal/audit"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/leaflinks"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
-	"github.com/kvorum/kvorum/services/node/internal/policies"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
-	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/internal/server"
-	"github.com/kvorum/kvorum/services/node/internal/stamper"
 	"github.com/kvorum/kvorum/services/node/internal/status"
 	"github.com/kvorum/kvorum/services/node/internal/subscribers"
 )
@@ -42,11 +39,11 @@ type Node struct {
 	internal    *nats.Conn // for questions to the leader
 	users       *authn.Users
 	enforcer    *authn.Enforcer
-	replyGuard  *leaflinks.ReplyGuard
+	replyGuard  *subscribers.ReplyGuard
 	maintenance *maintenance.Tasks
-	audit       *requestlog.Audit // nil: none
-	usage       clients.Members
-	policies    *policies.Registry
+	audit       *audit.Log // nil: none
+	usage       limits.Members
+	policies    *status.Policies
 	subscribers *subscribers.Delivery
 	reporter    *status.Reporter
 	server      *server.Server
@@ -83,7 +80,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	}
 
 	users := func() *auth.View { return n.raft.State().Judge }
-	n.audit = requestlog.NewAudit(cfg.AuditLog, users, cfg.Logger)
+	n.audit = audit.NewLog(cfg.AuditLog, users, cfg.Logger)
 	tokens := authn.Tokens{JWT: (*authn.JWT)(cfg.WebTokens), Issuers: cfg.issuers, TTL: cfg.tokenTTL()}
 	if tokens.JWT != nil {
 		cfg.Logger.Info("accepting JSON Web Tokens", tokens.JWT.LogAttrs()...)
@@ -100,12 +97,12 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if n.internal, err = n.clients.Internal(); err != nil {
 		return err
 	}
-	n.replyGuard = leaflinks.NewReplyGuard(cfg.LeafRequireReply, cfg.Logger)
-	if n.policies, err = policies.New(n.internal, data.Name, cfg.Certs, n.policy); err != nil {
+	n.replyGuard = subscribers.NewReplyGuard(cfg.LeafRequireReply, cfg.Logger)
+	if n.policies, err = status.NewPolicies(n.internal, data.Name, cfg.Certs, n.policy); err != nil {
 		return err
 	}
 	n.enforcer = authn.NewEnforcer(n.users, data.View, n.peers, n.clients)
-	n.usage = clients.Members{Ledger: clients.New(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
+	n.usage = limits.Members{Ledger: limits.NewLedger(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
 	n.usage.Credentials, n.usage.Preview = n.clients.CredentialsOf, authenticator.Preview
 	n.clients.LimitConnections(n.usage.AdmitConnection)
 	n.clients.OnConnectionLimit(n.usage.RefusedConnection)
@@ -113,14 +110,14 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		RetainAge: cfg.Retention.Age, RetainRevisions: cfg.Retention.Revisions, ScrubInterval: cfg.ScrubInterval, MaxRequestBytes: cfg.MaxRequestBytes,
 		MinFreeBytes: cfg.MinFreeBytes, QuotaBytes: cfg.QuotaBytes, LogRetainBytes: cfg.LogRetainBytes, Log: cfg.Logger, Fail: n.fail,
 	}, n.raft, data, n.peers)
-	n.subscribers, err = subscribers.New(subscribers.Options{
+	n.subscribers, err = subscribers.NewDelivery(subscribers.DeliveryOptions{
 		Name: data.Name, KnownUID: data.Roster().GetUid(), State: n.raft.State, Role: n.raft.Role, Behind: n.raft.Behind,
 		Clients: n.clients, Followers: n.maintenance.Followers, Log: cfg.Logger,
 	})
 	if err != nil {
 		return err
 	}
-	n.reporter = status.New(n.ctx, status.Options{
+	n.reporter = status.NewReporter(n.ctx, status.ReporterOptions{
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.openListeners(), Log: cfg.Logger,
 		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
 		IssuersDigest: cfg.issuers.Digest,
@@ -131,13 +128,13 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		Members: n.members, Maintenance: n.maintenance, Usage: n.usage, Policies: n.policies,
 	})
 	n.server, err = server.New(n.ctx, server.Options{
-		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard, Floor: &stamper.Floor{Raft: n.raft, AuthEpoch: n.users.Epoch},
+		Log: cfg.Logger, Fail: n.fail, Timing: cfg.timing(), ReplyGuard: n.replyGuard, Floor: &routing.IDFloor{Raft: n.raft, AuthEpoch: n.users.Epoch},
 		PublicSecret: cfg.publicSecret(), CheckVersion: n.members.CheckVersion,
 		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
 		Raft: n.raft, Data: data, Clients: n.clients, Peers: n.peers, Subscribers: n.subscribers, Status: n.reporter, Policies: n.policies,
 		Auth: authenticator, Users: n.users, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
-		Requests: m.requests, Audit: n.audit, Slow: requestlog.NewSlow(cfg.SlowRequest, users, cfg.Logger),
+		Requests: m.requests, Audit: n.audit, Slow: audit.NewSlowLog(cfg.SlowRequest, users, cfg.Logger),
 	})
 	if err != nil {
 		return err
@@ -153,7 +150,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 func (n *Node) admitClients(starting context.Context, admit func()) {
 	n.server.Stamper.AwaitLeader(starting)
 	n.subscribers.SkipDowntime(starting)
-	leaflinks.Run(n.ctx, leaflinks.Options{
+	subscribers.TrackLeafLinks(n.ctx, subscribers.LeafOptions{
 		Name: n.data.Name, DataDir: n.cfg.DataDir, Followers: n.maintenance.Followers, State: n.raft.State, History: n.maintenance.History, Clients: n.clients, Internal: n.internal,
 		Delivery: n.subscribers, View: n.data.View, Barrier: n.enforcer.AwaitBarrier, Log: n.cfg.Logger,
 	}, admit)
@@ -171,11 +168,11 @@ func (n *Node) servePeer(m *nats.Msg) {
 		go n.enforcer.AnswerApplied(n.ctx, m)
 	case m.Subject == cluster.SubjectReady && started:
 		cluster.Respond(m, n.reporter.Readiness() == nil)
-	case m.Subject == clients.SubjectPeer && started:
+	case m.Subject == limits.SubjectClients && started:
 		go n.usage.Answer(n.ctx, m)
 	case started:
 		n.server.ServeForwarded(m)
-	case m.Subject != cluster.SubjectDigest && m.Subject != cluster.SubjectApplied && m.Subject != clients.SubjectPeer:
+	case m.Subject != cluster.SubjectDigest && m.Subject != cluster.SubjectApplied && m.Subject != limits.SubjectClients:
 		routing.RespondError(m, api.Errorf(api.KindUnavailable, "this node is starting: try again"))
 	}
 }

@@ -4,18 +4,18 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/devsecret"
+	"github.com/kvorum/kvorum/services/node/internal/authn"
 )
 
 // publicSecretInterval is how often a node that accepts the public secret checks that authentication is still disabled.
 const publicSecretInterval = 100 * time.Millisecond
 
-func (c *Config) publicSecret() bool { return devsecret.Public(c.Secret, c.SecondarySecret) }
+func (c *Config) publicSecret() bool { return authn.IsPublicSecret(c.Secret, c.SecondarySecret) }
 
 // checkPublicSecret fails if the node accepts the public secret, and its stored data has authentication enabled.
 func (n *Node) checkPublicSecret() error {
 	if n.cfg.publicSecret() && (n.data.AuthEnabled.Load() || n.raft.State().Judge != nil) {
-		return devsecret.ErrAuthEnabled
+		return authn.ErrPublicSecretWithAuth
 	}
 	return nil
 }
@@ -25,6 +25,6 @@ func (n *Node) checkPublicSecret() error {
 func (n *Node) guardPublicSecret() {
 	enabled := func() bool { return n.raft.State().Judge != nil && !n.raft.Behind() }
 	if n.cfg.publicSecret() && wait.Poll(n.ctx, publicSecretInterval, enabled) {
-		n.fail(devsecret.ErrAuthEnabled)
+		n.fail(authn.ErrPublicSecretWithAuth)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/backups/backup"
-	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/dirowner"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
@@ -67,7 +67,7 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	peers := fs.String("peers", "", "the node's --peers, in which it must be listed first")
 	fs.StringVar(&r.Token, "cluster-token", "", "the node's --cluster-token")
 	fs.Int64Var(&r.Bump, "bump-revision", bootstrap.BumpByClock, "amount to add to the backup's revision; -1 takes the revision from the clock, so that it exceeds any that clients have seen; use 0 only if all writers had stopped before the backup")
-	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+moment.Forms+" (default: the end of the backup)")
+	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+input.MomentForms+" (default: the end of the backup)")
 	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot reproduce the exact one")
 	fs.StringArrayVar(&r.Identities, "identity", nil, "decrypt the backup with the private keys in this file, from age-keygen; repeatable")
 	fs.BoolVar(&r.DryRun, "dry-run", false, "restore into a temporary directory below --data-dir or its nearest existing parent, compare every key with the backup, and remove it")
@@ -121,7 +121,7 @@ func parseUntil(s string, approximate bool) (backup.Until, error) {
 	} else if s == "" {
 		return backup.Until{}, nil
 	}
-	m, err := moment.Parse(s, time.Now())
+	m, err := input.ParseMoment(s, time.Now())
 	if err != nil {
 		return backup.Until{}, fmt.Errorf("--until %w", err)
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/badgerstore"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
@@ -82,7 +82,7 @@ func TestRestoreOnce(t *testing.T) {
 	m, err := mvcc.Open(st.State(), st.Log().Checkpoint())
 	must.OK(t, err)
 	p, member := m.Published(), st.Membership()
-	if p.Revision != done.Next || p.Compacted != p.Revision || !s.Admitted || member.State != rules.StateMember || len(p.Roster.Removed) != 2 {
+	if p.Revision != done.Next || p.Compacted != p.Revision || !s.Admitted || member.State != roster.StateMember || len(p.Roster.Removed) != 2 {
 		t.Errorf("revision %d, compacted %d, membership %+v", p.Revision, p.Compacted, member)
 	}
 	must.Equal(t, must.In(t).Get(st.Log().Term(cluster.RestoredIndex)), uint64(done.Next/100_000)) // the term follows the clock too

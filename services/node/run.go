@@ -10,14 +10,14 @@ import (
 
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/certs"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/dirowner"
 	"github.com/kvorum/kvorum/libs/shared/failpoint"
 	"github.com/kvorum/kvorum/libs/shared/wait"
+	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/devsecret"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
 )
 
@@ -41,10 +41,10 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if err := cfg.openIssuers(); err != nil {
 		return err
 	}
-	if err := devsecret.Check(cfg.DataDir, cfg.Secret, cfg.SecondarySecret); err != nil {
+	if err := authn.CheckSecret(cfg.DataDir, cfg.Secret, cfg.SecondarySecret); err != nil {
 		return err
 	}
-	if _, m := badgerstore.Inspect(cfg.DataDir); m.State == rules.StateRestoring {
+	if _, m := badgerstore.Inspect(cfg.DataDir); m.State == roster.StateRestoring {
 		return errUnfinished
 	}
 	cfg.exposed = cfg.findExposed()
@@ -148,7 +148,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	if err != nil {
 		return err
 	}
-	if err := devsecret.Record(cfg.DataDir, cfg.Secret, cfg.SecondarySecret); err != nil { // a node must start on a full disk
+	if err := authn.RecordSecret(cfg.DataDir, cfg.Secret, cfg.SecondarySecret); err != nil { // a node must start on a full disk
 		cfg.Logger.Warn("cannot record that the secret is private", "error", err)
 	}
 	if err := cfg.recordProtected(); err != nil {

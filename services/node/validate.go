@@ -15,9 +15,8 @@ import (
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/svc/policy"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/node/internal/auditlog"
+	"github.com/kvorum/kvorum/services/node/internal/audit"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
-	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
 // validate checks the settings that are given. Unlike check, it allows required settings to be missing, so that --print-config
@@ -47,7 +46,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("--data-dir %s is not a directory", c.DataDir)
 	}
 	if c.AuditLog != "" {
-		if err := auditlog.CheckWritable(c.AuditLog, c.DataDir); err != nil {
+		if err := audit.CheckWritable(c.AuditLog, c.DataDir); err != nil {
 			return fmt.Errorf("--audit-log %s cannot be written: %w", c.AuditLog, err)
 		}
 	}
@@ -120,7 +119,7 @@ func (c *Config) loadFiles(secretFile, jwtKeyFile string, files certs.Files) (er
 // openIssuers reads IssuersFile, unless that has been done.
 func (c *Config) openIssuers() (err error) {
 	if c.IssuersFile != "" && c.issuers == nil {
-		c.issuers, err = issuers.Open(c.IssuersFile, c.DataDir, c.Logger)
+		c.issuers, err = authn.OpenIssuers(c.IssuersFile, c.DataDir, c.Logger)
 	}
 	return err
 }

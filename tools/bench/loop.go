@@ -10,8 +10,8 @@ import (
 
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/latency"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
-	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
@@ -23,8 +23,8 @@ type bench struct {
 	quiet  time.Duration // after a fill
 	keys   int           // how many keys the load writes and reads
 	value  []byte
-	relay  *relay.Relay // between the servers, if the rows need one
-	traces string       // the folder for this system's traces; see --traces
+	relay  *latency.Relay // between the servers, if the rows need one
+	traces string         // the folder for this system's traces; see --traces
 	// profile is called when a measurement begins and gives what waits for it to
 	// be saved.
 	profile func(ctx context.Context, d time.Duration) (wait func())

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/markdown"
 )
 
 // print writes the tables for a terminal.
@@ -117,5 +117,5 @@ func (r *report) savePage(path string, tables []table) error {
 	if r.Failed != nil { // the tables count the errors of the other rows
 		fmt.Fprintf(&w, "\n## Failed rows\n\n```\n%s\n```\n", strings.Join(r.Failed, "\n"))
 	}
-	return page.Replace(path, "Performance", w.String())
+	return markdown.Replace(path, "Performance", w.String())
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/markdown"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
@@ -182,10 +182,10 @@ func TestMarkdown(t *testing.T) {
 		t.Errorf("the second page differs:\n%s", again)
 	}
 	const words = "# Ours\n\nWhat would take it further: less work.\n\n"
-	if err := os.WriteFile(path, []byte(words+page.Marker+"\na previous report"), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(words+markdown.Marker+"\na previous report"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if again := save(); !strings.HasPrefix(again, words+page.Marker) || strings.Contains(again, "a previous report") {
+	if again := save(); !strings.HasPrefix(again, words+markdown.Marker) || strings.Contains(again, "a previous report") {
 		t.Errorf("what is written by hand must stay, and only that:\n%s", again)
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/latency"
 	"github.com/kvorum/kvorum/tools/bench/internal/pattern"
-	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 )
 
 // idleShare is more of a core than an idle cluster takes.
@@ -120,7 +120,7 @@ func (r *runner) prepare(ctx context.Context, x row, round int) (err error) {
 		s.Resize(x.nodes)
 	}
 	if x.relayed {
-		if r.relay, err = relay.New(x.roundTrip); err != nil {
+		if r.relay, err = latency.New(x.roundTrip); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/tools/bench/internal/chart"
-	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/markdown"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
@@ -74,7 +74,7 @@ func (r *report) saveSection(path string, s *section) error {
 	fmt.Fprintf(&text, "![%s. The table below has the figures.](%s)\n\n", bars.Title, picture)
 	writeTable(&text, grid)
 	fmt.Fprintf(&text, "\n%s\n", f.caption(s.timed))
-	if err := page.ReplaceSection(path, s.name, text.String()); err != nil {
+	if err := markdown.ReplaceSection(path, s.name, text.String()); err != nil {
 		return err
 	}
 	return bars.Save(filepath.Join(filepath.Dir(path), picture))
@@ -100,7 +100,7 @@ func (f *figures) caption(timed bool) string {
 		}
 	}
 	versions := slices.DeleteFunc(slices.Clone(r.Versions), func(v string) bool { return strings.HasPrefix(v, "baseline ") })
-	return fmt.Sprintf("%s on %s. Machine: %s. Versions: %s.%s", runs, r.Date.UTC().Format(time.DateOnly), r.Machine, page.Versions(versions), failures)
+	return fmt.Sprintf("%s on %s. Machine: %s. Versions: %s.%s", runs, r.Date.UTC().Format(time.DateOnly), r.Machine, markdown.Versions(versions), failures)
 }
 
 // writeTable writes a Markdown table whose first line is the head.

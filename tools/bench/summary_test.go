@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/markdown"
 )
 
 // copyOfSummary returns the path of a copy of the published page, and its text.
@@ -79,7 +79,7 @@ func TestEachRunReplacesOnlyItsSection(t *testing.T) {
 				t.Errorf("%q is not exactly once in:\n%s", want, text)
 			}
 		}
-		begin, end := page.SectionMarkers(name)
+		begin, end := markdown.SectionMarkers(name)
 		before, _, _ := strings.Cut(old, begin)
 		_, after, _ := strings.Cut(old, end)
 		if !strings.HasPrefix(text, before) || !strings.HasSuffix(text, after) {

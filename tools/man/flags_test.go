@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/svc"
-	"github.com/kvorum/kvorum/internal/svc/settings"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
@@ -29,7 +28,7 @@ func TestNoFlagIsAVariableOfKubernetes(t *testing.T) {
 	for _, s := range services {
 		fs := svc.FlagsOf(s.main)
 		fs.VisitAll(func(f *pflag.Flag) {
-			variable := settings.Variable(fs, f.Name)
+			variable := svc.SettingVariable(fs, f.Name)
 			if made.MatchString(variable) || seen[variable] != "" {
 				t.Errorf("--%s of %s: %s has another meaning already: choose another name", f.Name, s.name, variable)
 			}
@@ -44,7 +43,7 @@ func TestPrintedSettingsAreAFile(t *testing.T) {
 	printed := func(s service, file string) string {
 		fs := svc.FlagsOf(s.main)
 		must.OK(t, fs.Set("config", file))
-		all, err := settings.Read(fs, fs)
+		all, err := svc.ReadSettings(fs, fs)
 		if err != nil {
 			t.Fatalf("%s: %v", s.name, err)
 		}

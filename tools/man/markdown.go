@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/input/flaghelp"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
@@ -28,7 +28,7 @@ func newMarkdown(title, introduction string) *markdown {
 func (m *markdown) section(title, text string, flags *pflag.FlagSet) {
 	fmt.Fprintf(m, "\n## %s\n", title)
 	if text = strings.Trim(text, "\n"); text != "" {
-		fmt.Fprintf(m, "\n```text\n%s```\n", flaghelp.Wrap(text, flaghelp.Width))
+		fmt.Fprintf(m, "\n```text\n%s```\n", input.WrapHelp(text, input.HelpWidth))
 	}
 	if flags != nil && flags.HasAvailableFlags() {
 		m.WriteString("\n" + flagTable(flags))
@@ -45,7 +45,7 @@ func flagTable(flags *pflag.FlagSet) string {
 	flags.VisitAll(func(f *pflag.Flag) {
 		alone := pflag.NewFlagSet("", pflag.ContinueOnError)
 		alone.AddFlag(f)
-		term, meaning, shown := strings.Cut(strings.TrimSpace(flaghelp.Format(alone)), "  ")
+		term, meaning, shown := strings.Cut(strings.TrimSpace(input.FormatFlags(alone)), "  ")
 		if !shown {
 			return
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/input/flaghelp"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/svc"
 )
 
@@ -86,7 +86,7 @@ func (p *page) flags(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		one := pflag.NewFlagSet("", pflag.ContinueOnError)
 		one.AddFlag(f)
-		form, about, _ := strings.Cut(strings.TrimSpace(flaghelp.Format(one)), "   ")
+		form, about, _ := strings.Cut(strings.TrimSpace(input.FormatFlags(one)), "   ")
 		p.macro("TP")
 		p.macro("B", form)
 		p.fill(about)

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/svc"
-	"github.com/kvorum/kvorum/internal/svc/settings"
 	"github.com/kvorum/kvorum/services/console"
 	"github.com/kvorum/kvorum/services/etcd"
 	"github.com/kvorum/kvorum/services/node"
@@ -69,7 +68,7 @@ func (s service) page(date string) string {
 	p.text("Each option can be a line of the file that --config names, such as\n  log-level = warn\n" +
 		"Lines that begin with # are comments. A value has no quotation marks. The command line overrides the environment, which overrides the file.")
 	p.macro("SH", "ENVIRONMENT")
-	p.text("Each option can be a variable: --log-level is " + settings.Variable(fs, "log-level") + ", and --config is " + settings.Variable(fs, "config") + ".")
+	p.text("Each option can be a variable: --log-level is " + svc.SettingVariable(fs, "log-level") + ", and --config is " + svc.SettingVariable(fs, "config") + ".")
 	p.macro("SH", "EXIT STATUS")
 	p.text("0 graceful shutdown; 1 failure, with the reason on stderr; 2 invalid configuration.")
 	p.seeAlso(s.name)

@@ -76,7 +76,7 @@ func ownerOf(p string) string {
 }
 
 // commands has what the commands of kvorum share, and a package for each group of them.
-const commands = "tools/kvorum/internal/command"
+const commands = "tools/kvorum/internal/subcommand"
 
 // checkLayers exempts test files: they may build what they test from anything.
 func checkLayers(t *tree, report func(string, string, ...any)) {

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/tools/torture/internal/growth"
+	"github.com/kvorum/kvorum/tools/torture/internal/leak"
 )
 
 const (
@@ -119,7 +119,7 @@ func (m *monitored) checkGrowth(runTime time.Duration) error {
 		if runTime < steadyTime {
 			r.slack *= 3
 		}
-		if t, ok := growth.Of(m.samples[i]); ok && t.Grows(r.slack) {
+		if t, ok := leak.Of(m.samples[i]); ok && t.Grows(r.slack) {
 			errs = append(errs, fmt.Errorf("%s keeps growing (%s): %.0f", m.name, r.name, t.Baselines))
 		}
 	}
@@ -128,7 +128,7 @@ func (m *monitored) checkGrowth(runTime time.Duration) error {
 
 func (m *monitored) print(w io.Writer) {
 	for i, r := range resources {
-		if t, ok := growth.Of(m.samples[i]); ok {
+		if t, ok := leak.Of(m.samples[i]); ok {
 			fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f\n", m.name, r.name, t.Baselines, t.Peak)
 		}
 	}

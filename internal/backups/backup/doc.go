@@ -1,5 +1,5 @@
-// Package backup reads and writes backups. A backup has everything that a store held at one revision. A continuous ("followed")
-// backup also has the changes after that revision.
+// Package backup reads and writes the file format of a backup. A backup has everything that a store held at one revision. A
+// continuous ("followed") backup also has the changes after that revision.
 //
 // # The file
 //

@@ -15,7 +15,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 var (
@@ -72,7 +72,7 @@ func readFile(flag, path string) (string, error) {
 	if strings.Contains(strings.ToUpper(path), secretPrefix) {
 		return "", fmt.Errorf("%s takes the name of a file, not a key", flag)
 	}
-	text, err := textfile.Read(path)
+	text, err := input.ReadTextFile(path)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
 	}

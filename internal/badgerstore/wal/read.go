@@ -14,7 +14,6 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/badgerstore/disk"
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/listing"
 )
 
 // Open opens the log in dir, or begins one where there is none, and calls replay
@@ -53,7 +52,7 @@ func Open(dir string, opts Options, replay func(at Position, record []byte) erro
 // Those before a gap were released.
 func (l *Log) list() (segments []uint64, err error) {
 	for _, k := range []kind{used, free} {
-		paths, err := listing.Match(l.dir, "*"+string(k))
+		paths, err := disk.MatchFiles(l.dir, "*"+string(k))
 		if err != nil {
 			return nil, err
 		}

@@ -42,7 +42,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kvorum/kvorum/internal/badgerstore/disk"
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/listing"
 )
 
 // ErrDamaged is wrapped by errors about files that are not as they were written.
@@ -274,7 +273,7 @@ func (l *Log) Release(to Position) error {
 // RemoveSpares frees the disk space that the log in dir, which nobody has open, keeps
 // for further segments.
 func RemoveSpares(dir string) error {
-	spares, err := listing.Match(dir, "*"+string(free))
+	spares, err := disk.MatchFiles(dir, "*"+string(free))
 	for _, path := range spares {
 		err = errors.Join(err, os.Remove(path))
 	}

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // numberName is the file by which Revoke notices that a revocation list was lost. It has one line: the number of the last list
@@ -47,7 +47,7 @@ func (a *Authority) highestNumber(lists []*x509.RevocationList) (highest *big.In
 func (a *Authority) nextNumber(lists []*x509.RevocationList) (*big.Int, error) {
 	highest, _ := a.highestNumber(lists)
 	next, path := new(big.Int).Add(highest, big.NewInt(1)), filepath.Join(a.dir, numberName)
-	text, err := textfile.Read(path)
+	text, err := input.ReadTextFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return next, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/certs"
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // replacedName is the name of the file that keeps old certificates after they were renewed or reissued. Copies of an old
@@ -45,7 +45,7 @@ func (a *Authority) keepReplaced(path string) error {
 // replaced returns the certificates that were renewed or reissued.
 func (a *Authority) replaced() (all []*x509.Certificate, err error) {
 	path := filepath.Join(a.dir, replacedName)
-	raw, err := textfile.ReadRawUpTo(path, replacedBytesMax)
+	raw, err := input.ReadRawFileUpTo(path, replacedBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

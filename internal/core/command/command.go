@@ -6,7 +6,7 @@
 // Origin is the id of the node that proposed the entry. Sequence is a number
 // that the node's process has never used before. Together they tell a leader
 // which of its proposals an applied entry is. Time is the cluster's time
-// (package clustertime) in nanoseconds since 1970. From cluster version 3 on, it
+// (package replica) in nanoseconds since 1970. From cluster version 3 on, it
 // becomes the time of the entry's revisions.
 package command
 

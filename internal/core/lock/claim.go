@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/shared/slots"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 )
 
 // Claim tracks a request to join a lock's queue, from its first command to its reply. The leader drives it:
@@ -52,7 +52,7 @@ func NewClaim(ask *kvpb.LockRequest, msgID, principal, note string, members *com
 	if err == nil && capability.LockKinds.In(members) {
 		// The comparison is added after Encode has set the request's hash. So the hash is the same at every cluster version, and
 		// a waiter that repeats its request while the version rises keeps its place.
-		txn.Compare = append(txn.Compare, Held([]byte(slots.Queue(string(ask.GetName()))), 0))
+		txn.Compare = append(txn.Compare, Held([]byte(lockkey.SemaphoreQueue(string(ask.GetName()))), 0))
 		data, err = proto.Marshal(join)
 	}
 	c.todo = append(c.todo, data)

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/shared/slots"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 )
 
 func (l *leader) run(c *command.Command) {
@@ -51,9 +51,9 @@ func TestLockIsRefusedBesideASemaphore(t *testing.T) {
 	l.raiseTo(capability.LockKinds, 0)
 	l.grant(1)
 	l.grant(2)
-	l.put(string(lock.Key([]byte(slots.Queue("job")), 1)), 1)
+	l.put(string(lock.Key([]byte(lockkey.SemaphoreQueue("job")), 1)), 1)
 	before := l.machine.Published().Revision
-	must.Equal(t, fmt.Sprint(l.join("a", 2)), slots.ErrSemaphore("job").Error())
+	must.Equal(t, fmt.Sprint(l.join("a", 2)), lockkey.ErrSemaphore("job").Error())
 	must.Equal(t, l.machine.Published().Revision, before)
 	l.revoke(1)
 	must.OK(t, l.join("b", 2))
@@ -63,7 +63,7 @@ func TestWaiterKeepsItsPlaceWhenTheVersionRises(t *testing.T) {
 	l := newLeader(t)
 	l.raiseTo(capability.LockKinds, -1)
 	l.grant(9)
-	l.put(string(lock.Key([]byte(slots.Queue("job")), 9)), 9)
+	l.put(string(lock.Key([]byte(lockkey.SemaphoreQueue("job")), 9)), 9)
 	l.contend("a", 1, 0)
 	l.contend("b", 2, 0)
 	l.want("below the version", "1 held true ahead 0 again false", "2 held false ahead 1 again false")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/shared/slots"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 )
 
 // Lock plans the transaction that joins the queue for a name. r.Lease is set.
@@ -25,7 +25,7 @@ func Lock(r *kvpb.LockRequest) *kvpb.TxnRequest {
 // comparison that NewClaim adds can have failed.
 func Locked(r *kvpb.LockRequest, resp *kvpb.TxnResponse) (*kvpb.LockResponse, error) {
 	if !resp.GetSucceeded() && fenceOf(resp) == 0 {
-		return nil, slots.ErrSemaphore(string(r.GetName()))
+		return nil, lockkey.ErrSemaphore(string(r.GetName()))
 	}
 	if !resp.GetSucceeded() {
 		e := api.Errorf(api.KindAlreadyHeld,

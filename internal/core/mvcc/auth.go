@@ -10,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
@@ -31,7 +30,7 @@ func authKey(kind byte, name string) []byte { return append([]byte{stored.Prefix
 func readAuth(view store.View) (*auth.State, error) {
 	s := auth.NewState()
 	var encoded []byte
-	err := row.Scan(view, []byte{stored.PrefixAuth}, []byte{stored.PrefixAuth + 1}, nil, &encoded, func(key []byte) (bool, error) {
+	err := stored.ScanRows(view, []byte{stored.PrefixAuth}, []byte{stored.PrefixAuth + 1}, nil, &encoded, func(key []byte) (bool, error) {
 		var err error
 		switch name := string(key[min(2, len(key)):]); {
 		case len(key) < 2:
@@ -87,7 +86,7 @@ func changedAuth(s *auth.State, r *kvpb.AuthChangeRequest) (*auth.State, auth.Ch
 	for _, name := range changed.Roles {
 		largest = max(largest, proto.Size(next.Roles[name]))
 	}
-	if row.HeaderBytes+largest > store.MaxStateValueBytes {
+	if stored.RowHeaderBytes+largest > store.MaxStateValueBytes {
 		return nil, changed, errAuthRowTooLarge
 	}
 	return next, changed, nil

@@ -5,9 +5,8 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/journal"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/save"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -15,17 +14,17 @@ import (
 )
 
 // BackupQuery asks for one page of a backup. All pages show the same state as the first page, whichever node answers.
-type BackupQuery = save.BackupQuery
+type BackupQuery = backuppages.BackupQuery
 
 // NewBackupQuery returns an *api.Error for an invalid request.
 func NewBackupQuery(ask *kvpb.BackupRequest) (*BackupQuery, error) {
-	return save.NewQuery(ask, len(backupParts))
+	return backuppages.NewBackupQuery(ask, len(backupParts))
 }
 
 // Backup returns one encoded page of a backup, of up to about maxBytes. The time now and the cluster's id are recorded in the
 // pages.
 func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes int) (page []byte, err error) {
-	s := save.Source{
+	s := backuppages.Source{
 		Store: backupStore{p}, Features: backupParts, Cluster: cluster, Roster: p.Roster, Now: now,
 		MaxBytes: min(maxBytes, p.m.limits.answerBytes),
 	}
@@ -33,17 +32,17 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 }
 
 // NextEntry returns the number of the journal's next entry, or 0 below cluster version 3.
-func (p *Published) NextEntry() uint64 { return journal.Next(p.Roster, p.journaled) }
+func (p *Published) NextEntry() uint64 { return backuppages.NextJournalNumber(p.Roster, p.journaled) }
 
-// backupStore implements save.Store.
+// backupStore implements backuppages.SourceStore.
 type backupStore struct{ p *Published }
 
-func (s backupStore) Open(revision int64) (*save.Snapshot, error) {
+func (s backupStore) Open(revision int64) (*backuppages.Snapshot, error) {
 	p, view, err := s.p.open()
 	if err != nil {
 		return nil, err
 	}
-	state := &save.Snapshot{TS: p.TS, Revision: cmp.Or(revision, p.Revision), Roster: p.Roster, Term: p.Term}
+	state := &backuppages.Snapshot{TS: p.TS, Revision: cmp.Or(revision, p.Revision), Roster: p.Roster, Term: p.Term}
 	src, done, err := p.source(view, revision)
 	state.Newest = state.Revision == p.Revision
 	if !state.Newest {
@@ -65,7 +64,7 @@ func (s backupStore) ReadAt(ts store.TS, revision int64) (store.View, error) {
 	return s.p.readAt(ts, revision)
 }
 
-func (s backupStore) Read(view store.View, ts store.TS) save.State {
+func (s backupStore) Read(view store.View, ts store.TS) backuppages.SourceState {
 	return backupState{s.p.state(&pending.Source{View: view, TS: ts, Budget: s.p.budget})}
 }
 
@@ -79,7 +78,7 @@ func (s backupStore) Events(revision int64) ([]*kvpb.Event, bool, error) {
 	return slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return e.Kv.ModRevision > revision }), true, nil
 }
 
-// backupState implements save.State.
+// backupState implements backuppages.SourceState.
 type backupState struct{ *featureState }
 
 func (s backupState) Auth() (*auth.State, error) { return readAuth(s.src.View) }

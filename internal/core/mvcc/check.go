@@ -8,7 +8,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/internal/core/roster"
@@ -246,7 +245,7 @@ func checkTxn(r *kvpb.TxnRequest, l Limits, size *int) *api.Error {
 		return errRequestTooLarge(*size, l)
 	}
 	for _, ops := range [...][]*kvpb.RequestOp{r.GetSuccess(), r.GetFailure()} {
-		if err := conflict.Check(ops); err != nil {
+		if err := query.CheckDuplicateKeys(ops); err != nil {
 			return err
 		}
 	}

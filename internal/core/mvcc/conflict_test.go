@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
@@ -15,7 +15,7 @@ func TestConflictsAgainstPairs(t *testing.T) {
 	refused := 0
 	for range 20_000 {
 		ops := g.ops(2)
-		_, _, err := conflict.WritesOf(ops)
+		_, _, err := query.WritesOf(ops)
 		if want := pairConflict(ops); (err != nil) != want {
 			t.Fatalf("%v: %v, want a conflict: %v", ops, err, want)
 		}

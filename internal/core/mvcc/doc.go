@@ -11,8 +11,8 @@
 //   - Package pending holds the changes of a batch until the store has them.
 //   - Package stored has the formats of the rows, and reads them at a revision.
 //
-// Package query evaluates ranges and comparisons, package dedup remembers replies, and packages conflict and
-// lockqueue each answer one question about transactions and locks.
+// Package query evaluates ranges, comparisons and transactions, package dedup remembers replies, and package lockqueue orders the
+// contenders of locks.
 //
 // # One put
 //
@@ -73,11 +73,10 @@
 // the list. The code that applies commands knows features only by the roles in that contract. The files
 // feature*.go, quota.go, space*.go, rangeat.go and versions.go connect them to it and to Published, and
 // limits.go has their limits. In loadkeys.go, a restore passes a setting to the retention feature.
-// Package journal records commands for continuous backups, package save writes backups, and
-// package restore checks them.
+// Package backuppages writes and checks backups.
 //
 // Retention rules keep earlier versions in rows of their own, which compaction does not
-// touch; package retained explains how. Work that does not fit into one command is left to
+// touch; package retention explains how. Work that does not fit into one command is left to
 // command.Sweep, which the leader proposes when Published.NextSweep returns one.
 //
 // A purge also hides its values in the history: see purges.go and hidden.go.
@@ -93,7 +92,7 @@
 // TestSemanticsAreEtcds).
 //
 //   - A transaction that may both put and delete a key deletes at most
-//     api.MaxDeleteKeys keys of ranges: see package conflict.
+//     api.MaxDeleteKeys keys of ranges: see query.MayRewrite.
 //   - A sort by something other than the key covers the whole range, even if no
 //     order is given. etcd applies the limit first in that case, which answers
 //     a question that nobody asks.

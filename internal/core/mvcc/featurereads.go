@@ -9,14 +9,13 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/buckets"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 // ScanOnly reports whether the state machine reads a state key only in scans, so that a store need
 // not index it.
-func ScanOnly(stateKey []byte) bool { return retained.ScanOnly(stateKey) }
+func ScanOnly(stateKey []byte) bool { return retention.ScanOnly(stateKey) }
 
 // RequireRetention returns an error if the cluster version is too low for retain and purge commands. A proposer must check it,
 // because older programs cannot decode these commands.
@@ -36,13 +35,13 @@ func (p *Published) Retention(*kvpb.RetentionListRequest) (*kvpb.RetentionRespon
 }
 
 // readRetained calls fn with a reader of the newest state.
-func (p *Published) readRetained(fn func(*retained.Reader) error) error {
+func (p *Published) readRetained(fn func(*retention.Reader) error) error {
 	p, view, err := p.open()
 	if err != nil {
 		return err
 	}
 	defer view.Close()
-	return fn(retention.Reader(p.state(p.current(view)), p.rules))
+	return fn(retention.ReaderOf(p.state(p.current(view)), p.rules))
 }
 
 // Bucket returns a bucket without its state, or nil. The caller must not change it.

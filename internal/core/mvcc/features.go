@@ -6,12 +6,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/journal"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/quotas"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -109,7 +108,7 @@ var (
 // features are the open features of a Machine.
 type features struct {
 	store               *featureStore
-	journal             journal.Writer
+	journal             backuppages.JournalWriter
 	appliers            []feature.Applier // one for each of allFeatures
 	loaders             []feature.Applier // one for each of backupParts
 	observers           []feature.Observer
@@ -126,7 +125,7 @@ type features struct {
 
 // featureSnapshots are the immutable states of the features in a Published.
 type featureSnapshots struct {
-	rules     *retained.Rules
+	rules     *retention.Rules
 	buckets   buckets.Set
 	removals  buckets.Removals
 	quotas    []*kvpb.Quota
@@ -166,7 +165,7 @@ func (m *Machine) openFeatures(view store.View) (err error) {
 	f.compactionObservers = withRole[feature.CompactionObserver](f.appliers)
 	f.owners = withRole[feature.Owner](f.appliers)
 	f.journal.Store = f.store
-	f.journal.Last, err = journal.Last(view)
+	f.journal.Last, err = backuppages.LastJournalNumber(view)
 	return err
 }
 
@@ -264,7 +263,7 @@ func (f *features) endBatch() {
 
 // commitAndJournal commits a command from the log, and records in the journal those of its effects that events do not show.
 func (b *batch) commitAndJournal(c *command.Command) error {
-	o := journal.Outcome{Replay: b.replay, Swept: c.GetSweep() != nil, Marking: b.m.features.retention.Marking, Auth: c.GetAuth()}
+	o := backuppages.JournalOutcome{Replay: b.replay, Swept: c.GetSweep() != nil, Marking: b.m.features.retention.Marking, Auth: c.GetAuth()}
 	if o.Auth != nil {
 		o.AuthRevision = b.auth.Settings.Revision
 	}

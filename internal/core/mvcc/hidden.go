@@ -3,7 +3,6 @@ package mvcc
 import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
@@ -93,18 +92,18 @@ func errPurged(kv *kvpb.KeyValue, compacted int64) error {
 // markReader finds the marks that hide the values of one answer.
 type markReader struct {
 	p      *Published
-	now    *pending.Source  // reads a state that is not older than p
-	rules  *retained.Reader // nil if retained values are hidden too
-	from   int64            // the marks of earlier revisions cannot hide a value of the answer
-	marked map[string]bool  // caches whether any state key has a prefix
-	spend  func() error     // is called for each mark
+	now    *pending.Source   // reads a state that is not older than p
+	rules  *retention.Reader // nil if retained values are hidden too
+	from   int64             // the marks of earlier revisions cannot hide a value of the answer
+	marked map[string]bool   // caches whether any state key has a prefix
+	spend  func() error      // is called for each mark
 }
 
 // marks returns a reader of the marks after a revision. view is p's own.
 func (p *Published) marks(view store.View, after int64) *markReader {
 	now := p.current(view)
 	return &markReader{
-		p: p, now: now, rules: retention.Reader(p.state(now), p.rules), from: max(after+1, p.Compacted),
+		p: p, now: now, rules: retention.ReaderOf(p.state(now), p.rules), from: max(after+1, p.Compacted),
 		marked: map[string]bool{}, spend: func() error { return now.Spend(0) },
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/journal"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -77,7 +77,7 @@ func TestJournal(t *testing.T) {
 		t.Errorf("a base of revision %d is followed by entry %d, want 1; %v", revision, base.GetNextEntry(), err)
 	}
 
-	for range journal.Length / 2 {
+	for range backuppages.JournalLength / 2 {
 		f.apply(addRole("r"), authCommand(&kvpb.AuthChange{Change: &kvpb.AuthChange_DeleteRole{DeleteRole: &kvpb.NameOnly{Name: "r"}}}))
 	}
 	if page, err := journalEntry(f.Published(), 1); err != nil || page.Entry.Number != 1 || len(page.Auth.Changes) != users+1 {
@@ -90,7 +90,7 @@ func TestJournal(t *testing.T) {
 		t.Errorf("an entry that is gone: %v", err)
 	}
 	reopened, err := Open(f.st, f.Published().Index)
-	if err != nil || reopened.Published().NextEntry() != journal.Length+3 {
+	if err != nil || reopened.Published().NextEntry() != backuppages.JournalLength+3 {
 		t.Errorf("after reopening: %v, %v", reopened, err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/dedup"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -192,15 +191,15 @@ func TestCorruptLeases(t *testing.T) {
 	leaseKey, longKey, ttlKey := stored.AppendLeaseKey(nil, 1), append(stored.AppendLeaseKey(nil, 1), 0), stored.AppendTTLKey(nil, []byte("t"))
 	attachment := stored.AppendAttachmentKey(nil, 1, []byte("b")) // that of a is inline
 	leaseRow := func(id []byte, keys uint64, inline string) []byte {
-		return row.Append(nil, id, []byte(inline), 1000, 1024, keys)
+		return stored.AppendRow(nil, id, []byte(inline), 1000, 1024, keys)
 	}
 	for name, c := range map[string]struct {
 		key, value []byte           // nil value: missing
 		c          *command.Command // nil: Timers
 	}{
 		"attachment is missing":      {attachment, nil, revokeCommand(1)},
-		"attachment is damaged":      {attachment, row.Append(nil, leaseKey, nil), revokeCommand(1)},
-		"attachment has a tail":      {attachment, row.Append(nil, attachment, []byte("x")), revokeCommand(1)},
+		"attachment is damaged":      {attachment, stored.AppendRow(nil, leaseKey, nil), revokeCommand(1)},
+		"attachment has a tail":      {attachment, stored.AppendRow(nil, attachment, []byte("x")), revokeCommand(1)},
 		"attachment of no key":       {stored.AppendUserKey(nil, []byte("b")), nil, revokeCommand(1)},
 		"inline key is missing":      {stored.AppendUserKey(nil, []byte("a")), nil, revokeCommand(1)},
 		"inline key is lost":         {leaseKey, leaseRow(leaseKey, 2, ""), revokeCommand(1)},
@@ -210,11 +209,11 @@ func TestCorruptLeases(t *testing.T) {
 		"lease of a key is gone too": {leaseKey, nil, deleteCommand("a", "b")},
 		"lease is damaged":           {leaseKey, leaseRow(attachment, 2, "a"), revokeCommand(1)},
 		"key of another lease":       {stored.AppendUserKey(nil, []byte("a")), stored.AppendRecord(nil, []byte("a"), &stored.Record{Mod: 2, Create: 2, Version: 1, Lease: 2}), revokeCommand(1)},
-		"lease is cut":               {leaseKey, row.Append(nil, leaseKey, nil, 1), nil},
+		"lease is cut":               {leaseKey, stored.AppendRow(nil, leaseKey, nil, 1), nil},
 		"lease of a long id":         {longKey, leaseRow(longKey, 0, ""), nil},
-		"time to live is cut":        {ttlKey, row.Append(nil, ttlKey, nil, 1), nil},
-		"time to live has a tail":    {ttlKey, row.Append(nil, ttlKey, []byte("x"), 1, 2), nil},
-		"time to live of another":    {ttlKey, row.Append(nil, leaseKey, nil, 1, 2), nil},
+		"time to live is cut":        {ttlKey, stored.AppendRow(nil, ttlKey, nil, 1), nil},
+		"time to live has a tail":    {ttlKey, stored.AppendRow(nil, ttlKey, []byte("x"), 1, 2), nil},
+		"time to live of another":    {ttlKey, stored.AppendRow(nil, leaseKey, nil, 1, 2), nil},
 	} {
 		f := newFixture(t)
 		f.apply(grantCommand(1), leasedPut("a", 1), leasedPut("b", 1), ttlPut("t", 100))

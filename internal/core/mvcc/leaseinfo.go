@@ -6,7 +6,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -99,7 +98,7 @@ func listLeaseKeys(view store.View, r *kvpb.LeaseInfoRequest, resp *kvpb.LeaseIn
 		inline = nil
 	}
 	lower, upper := stored.AttachmentBounds(r.Id)
-	err = row.Scan(view, slices.Concat(lower, r.After, []byte{0}), upper, nil, nil, func(stateKey []byte) (bool, error) {
+	err = stored.ScanRows(view, slices.Concat(lower, r.After, []byte{0}), upper, nil, nil, func(stateKey []byte) (bool, error) {
 		key := stateKey[stored.AttachmentHeaderBytes:]
 		if inline != nil && bytes.Compare(inline, key) < 0 {
 			if !add(inline) {

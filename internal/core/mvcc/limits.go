@@ -3,8 +3,8 @@ package mvcc
 import (
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/livekeys"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/sizes"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -89,7 +89,7 @@ type limits struct {
 	leaseKeys      int // keys attached to one lease; not more than deleteKeys
 	largeLeaseKeys int // the same for short keys, from cluster version 7 on
 	answerBytes    int // results of one command, or page of one range
-	retention      retained.Limits
+	retention      retention.WriteLimits
 	purgeKeys      int   // visited by one step of a bucket's purge
 	purgeDelay     int64 // see purgeDelayNanos
 	events         int   // changes looked at by one call of Events
@@ -109,7 +109,7 @@ type limits struct {
 	listingBytes     int
 
 	live  livekeys.Limits
-	sizes sizes.Limits
+	sizes query.SizesLimits
 }
 
 // largeLimits are those of deletes from cluster version 6 on.
@@ -125,7 +125,7 @@ var defaultLimits = limits{
 	leaseKeys:      api.MaxLeaseKeys,
 	largeLeaseKeys: api.MaxLargeLeaseKeys,
 	answerBytes:    api.MaxAnswerBytes,
-	retention:      retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
+	retention:      retention.WriteLimits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
 	purgeKeys:      bucketPurgeKeysMax,
 	purgeDelay:     purgeDelayNanos,
 	events:         eventScanMax,
@@ -135,7 +135,7 @@ var defaultLimits = limits{
 	tombstoneKeys:  tombstoneKeysMin,
 	prefetchKeys:   prefetchKeysMin,
 	prefetchAfter:  prefetchAfterKeys,
-	sizes:          sizes.Limits{Versions: 64 << 10, ValueBytes: 64 << 20, RetainedRows: 8 << 10, ReplyBytes: 256 << 10},
+	sizes:          query.SizesLimits{Versions: 64 << 10, ValueBytes: 64 << 20, RetainedRows: 8 << 10, ReplyBytes: 256 << 10},
 	live:           livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
 
 	batchRowBytes:    batchRowBytesMax,

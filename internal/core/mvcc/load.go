@@ -2,7 +2,7 @@ package mvcc
 
 import (
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -12,10 +12,10 @@ import (
 // have saved. The state must not be opened before Finish, and is unusable after an error.
 type Loader struct {
 	target  *loadTarget
-	restore *restore.Restore
+	restore *backuppages.Restore
 }
 
-var restoreRules = restore.Rules{
+var restoreRules = backuppages.RestoreRules{
 	Check:      func(c *command.Command) error { return CheckWithin(c, ceilings) },
 	Replayable: replayable, Parts: backupParts,
 }
@@ -34,7 +34,7 @@ func newLoader(st store.State, sorted Sorted, l limits) (*Loader, error) {
 	}
 	m.live, m.counts = nil, nil // loaded keys are not reported as changes
 	loader := &Loader{target: &loadTarget{st: s, m: m}}
-	loader.restore = restore.New(loader.target, restoreRules)
+	loader.restore = backuppages.NewRestore(loader.target, restoreRules)
 	return loader, nil
 }
 
@@ -58,13 +58,13 @@ func (l *Loader) Add(p *kvpb.BackupPage) error {
 // Verifier accepts the backups that a Loader accepts, without building a state. It keeps 16 bytes for each
 // key, and a map entry for each key that has a lease or is changed by an event. The zero value is ready to use.
 type Verifier struct {
-	restore *restore.Restore
-	keys    restore.Fingerprints
+	restore *backuppages.Restore
+	keys    backuppages.Fingerprints
 }
 
-func (v *Verifier) started() *restore.Restore {
+func (v *Verifier) started() *backuppages.Restore {
 	if v.restore == nil {
-		v.restore = restore.New(&v.keys, restoreRules)
+		v.restore = backuppages.NewRestore(&v.keys, restoreRules)
 	}
 	return v.restore
 }

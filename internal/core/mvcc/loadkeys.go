@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/keyrange"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -64,7 +64,7 @@ func loadLease(b *batch, id, ttlMillis int64) error {
 		b.PutLease(id, &l)
 		b.m.digest.Granted(id, &l)
 	case l.Keys > 0:
-		err = restore.LeaseError(id)
+		err = backuppages.LeaseError(id)
 	default:
 		_, err = b.endLease(id, &l, false)
 	}
@@ -72,7 +72,7 @@ func loadLease(b *batch, id, ttlMillis int64) error {
 }
 
 // loadRevision applies the events of one revision of a backup.
-func loadRevision(b *batch, r restore.Revision) error {
+func loadRevision(b *batch, r backuppages.Revision) error {
 	b.RevMeta, b.m.features.retention.Marking = stored.RevisionMetaOf(r.Events[0].Kv), r.Marking
 	b.meta.Time = max(b.meta.Time, b.RevMeta.Time)
 	b.rewrites = r.Rewrites
@@ -99,7 +99,7 @@ func loadRun(b *batch, run *kvpb.Event) error {
 		if err != nil {
 			return err
 		} else if n == 0 {
-			return restore.MismatchError(&kvpb.KeyValue{Key: keys[0], ModRevision: run.Kv.ModRevision})
+			return backuppages.MismatchError(&kvpb.KeyValue{Key: keys[0], ModRevision: run.Kv.ModRevision})
 		}
 		b.deferRange(keyrange.Interval{Lower: string(keys[0]), Upper: keyrange.OfKey(keys[n-1]).Upper}, n)
 		keys = keys[n:]
@@ -118,11 +118,11 @@ func loadEvent(b *batch, e *kvpb.Event) error {
 		return err
 	case e.Type == kvpb.Event_DELETE && found:
 		return b.removeAs(kv.Key, &prev, e.Expired, e.Purged && !e.Expired)
-	case restore.MarksAbsentKey(e):
+	case backuppages.MarksAbsentKey(e):
 		return b.m.features.store.Delete(kv.Key, e.Purged)
 	case e.Type == kvpb.Event_PUT:
 		if err := ensureLease(b, kv.Lease); err != nil {
-			return restore.KeyError(kv, err)
+			return backuppages.KeyError(kv, err)
 		}
 		resp, err := b.putOwned(&kvpb.PutRequest{Key: kv.Key, Value: kv.Value, Lease: kv.Lease, TtlMillis: kv.TtlMillis}, nil, ownership{kv.BucketOwned, kv.OwnTtlMillis})
 		if err != nil {
@@ -132,5 +132,5 @@ func loadEvent(b *batch, e *kvpb.Event) error {
 			return nil
 		}
 	}
-	return restore.MismatchError(kv)
+	return backuppages.MismatchError(kv)
 }

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -57,7 +57,7 @@ func (r *baseRevision) changes() (all []stored.Change, s stored.RevisionMeta) {
 		return noChanges, stored.RevisionMeta{}
 	}
 	for _, e := range r.described.Deletes {
-		if e.Type != kvpb.Event_DELETE || checkKeys(e.Kv.GetKey(), nil, new(int)) != nil || restore.CheckMetadata(e.Kv) != nil {
+		if e.Type != kvpb.Event_DELETE || checkKeys(e.Kv.GetKey(), nil, new(int)) != nil || backuppages.CheckMetadata(e.Kv) != nil {
 			return unknownChanges, stored.RevisionMeta{}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -17,7 +17,7 @@ import (
 // backup does not list.
 const LoadedLeaseMillis = 60 * 60 * 1000
 
-// loadTarget implements restore.Target. It writes the backup as if it applied log entries, with indexes from 1 on.
+// loadTarget implements backuppages.RestoreTarget. It writes the backup as if it applied log entries, with indexes from 1 on.
 type loadTarget struct {
 	st      *loadState
 	m       *Machine
@@ -70,7 +70,7 @@ func (t *loadTarget) Keys(p *kvpb.BackupPage) error {
 				t.base.addPut(kv, subOf(p, i))
 			}
 			if err := loadKey(b, kv, subOf(p, i)); err != nil {
-				return restore.KeyError(kv, err)
+				return backuppages.KeyError(kv, err)
 			}
 		}
 		b.m.segments.Fill(p.Kvs, !t.hasKeys, b.m.limits.segmentKeys)
@@ -95,7 +95,7 @@ func (t *loadTarget) Part(number int, p *kvpb.BackupPage, verify func(feature.Ke
 	})
 }
 
-func (t *loadTarget) Revisions(all []restore.Revision) error {
+func (t *loadTarget) Revisions(all []backuppages.Revision) error {
 	for revisions := range slices.Chunk(all, store.MaxCommands) {
 		err := t.nextEntry(func(b *batch) error {
 			for n, r := range revisions {
@@ -145,7 +145,7 @@ func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) 
 			}
 			c = nil
 			if !p.Entry.SweepContinues && t.m.features.store.SweepDue() {
-				c = restore.Sweep()
+				c = backuppages.SweepCommand()
 			}
 			return err
 		})

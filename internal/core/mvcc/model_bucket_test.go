@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -128,7 +128,7 @@ func (t *modelTxn) setBucket(r *kvpb.BucketSetRequest) (proto.Message, *api.Erro
 	default:
 		next.Id, next.CreatedNanos = b.bucket.Id, b.bucket.CreatedNanos
 	}
-	t.m.setRule(name, retained.Policy{
+	t.m.setRule(name, retention.Policy{
 		Versions: s.History, MaxAgeMillis: s.TtlMillis, ExpiredForMillis: s.ExpiryMarkerMillis,
 		DeletedForMillis: cmp.Or(s.MarkerMillis, s.TtlMillis, api.DefaultMarkerMillis),
 	}).bucket = next

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -170,7 +169,7 @@ func (m *model) usageUnknown(c *command.Command) bool {
 	unknown := func(key []byte) bool {
 		for name, q := range m.quotas {
 			// The model does not follow the versions that rules add and drop within one transaction.
-			if (q.unknown || !q.plain && conflict.MayRewrite(c.GetTxn())) && strings.HasPrefix(string(key), name.prefix) {
+			if (q.unknown || !q.plain && query.MayRewrite(c.GetTxn())) && strings.HasPrefix(string(key), name.prefix) {
 				return true
 			}
 		}

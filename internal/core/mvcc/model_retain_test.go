@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -30,7 +30,7 @@ type ruleName struct {
 }
 
 type modelRule struct {
-	retained.Policy
+	retention.Policy
 	since    int64        // the revision at its creation
 	bucket   *kvpb.Bucket // nil for an administrator's rule
 	lists    map[string]modelList
@@ -143,7 +143,7 @@ func (m *model) expire(r *modelRule, key string, from int, earlierMarkers bool) 
 }
 
 // setRule creates or changes a rule. A new one begins with the current values.
-func (m *model) setRule(name ruleName, p retained.Policy) *modelRule {
+func (m *model) setRule(name ruleName, p retention.Policy) *modelRule {
 	r := m.rules[name]
 	if r == nil {
 		r = &modelRule{since: m.revision(), version3: m.roster.GetVersion() < 4, lists: map[string]modelList{}}
@@ -163,7 +163,7 @@ func (m *model) setRule(name ruleName, p retained.Policy) *modelRule {
 func (t *modelTxn) retain(r *kvpb.RetainRequest) *api.Error {
 	switch name := (ruleName{prefix: string(r.Prefix)}); {
 	case r.Versions > 0:
-		t.m.setRule(name, retained.Policy{Versions: r.Versions, ReplacedForMillis: r.ForMillis, DeletedForMillis: cmp.Or(r.ForMillis, api.DeletedKeyMillis)})
+		t.m.setRule(name, retention.Policy{Versions: r.Versions, ReplacedForMillis: r.ForMillis, DeletedForMillis: cmp.Or(r.ForMillis, api.DeletedKeyMillis)})
 	case t.m.rules[name] == nil:
 		return &api.Error{Kind: api.KindNotFound}
 	default:

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/backups/backup"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -54,7 +54,7 @@ func valuesMoved(t *testing.T, p *Published, revision int64) bool {
 	state, err := backupStore{p}.Open(revision)
 	must(t, err)
 	defer state.View.Close()
-	rules, err := retained.ReadRules(state.View)
+	rules, err := retention.ReadRules(state.View)
 	must(t, err)
 	return rules.Hold() != 0 && rules.Hold() < p.DiscardTS
 }

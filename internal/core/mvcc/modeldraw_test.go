@@ -12,8 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
@@ -40,7 +40,7 @@ var commandKinds = map[protoreflect.Name]commandKind{
 	"auth":          {4, roster.VersionAuth, (*generator).auth},
 	"retain":        {5, 4, (*generator).retain},
 	"purge":         {2, 4, func(g *generator) *command.Command { return purgeCommand(g.bounds(70)) }},
-	"sweep":         {3, 4, func(*generator) *command.Command { return restore.Sweep() }},
+	"sweep":         {3, 4, func(*generator) *command.Command { return backuppages.SweepCommand() }},
 	"tick":          {6, 5, (*generator).tick},
 	"bucket_write":  {70, 4, (*generator).bucketWrite},
 	"bucket_set":    {8, 4, (*generator).bucketSet},
@@ -162,7 +162,7 @@ func (g *generator) someValue() []byte {
 	if n := g.IntN(1000); n < 2 {
 		size = stored.ChunkBytes - 1 + g.IntN(3)
 	} else if n < 100 {
-		size = retained.InlineBytes - 1 + g.IntN(3)
+		size = retention.InlineBytes - 1 + g.IntN(3)
 	}
 	g.value++
 	return append(fmt.Append(nil, g.value), bytes.Repeat(filler, size/len(filler)+1)...)[:size]

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/auth"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -19,7 +19,7 @@ import (
 // the model. While no sweep is due, all that have expired must be gone.
 func (r modelReader) observe() {
 	settled := !r.p.SweepDue(r.m.now)
-	must(r.t, r.p.readRetained(func(reader *retained.Reader) error {
+	must(r.t, r.p.readRetained(func(reader *retention.Reader) error {
 		for name, rule := range r.m.rules {
 			stored := reader.Rules.Find(name.prefix, name.bucket)
 			if stored == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tests/testseed"
@@ -137,7 +137,7 @@ func newModelRun(t *testing.T, seed uint64, succeeded map[protoreflect.Name]bool
 	r.limits.listingBytes = 8 << 10
 	r.limits.purgeDelay = 4 * modelEpoch // marks are stored, but hide nothing: TestPurgesHideExactlyTheirValues has the model for that
 	r.limits.purgeKeys = oneOf(g, 1, 2, 3, 4, bucketPurgeKeysMax)
-	r.limits.retention = retained.Limits{StepRows: oneOf(g, 1, 2, 3, 5, 50), CopyBytes: oneOf(g, 1, 20, 5000, retentionCopyBytes), ScanRows: 1 + g.Int64N(200)}
+	r.limits.retention = retention.WriteLimits{StepRows: oneOf(g, 1, 2, 3, 5, 50), CopyBytes: oneOf(g, 1, 20, 5000, retentionCopyBytes), ScanRows: 1 + g.Int64N(200)}
 	r.limits.large.entryChanges, r.limits.large.partChanges = oneOf(g, 0, 0, 3, entryChangesMax), oneOf(g, 1, 2, 5, partChanges)
 	t.Cleanup(func() {
 		if testing.Verbose() && *modelSeed != 0 {
@@ -177,7 +177,7 @@ func (r *modelRun) run() {
 		r.entry(c)
 	}
 	r.sweep()
-	if rows, rules := r.leader.rows(retained.PrefixRows), r.leader.rows(retained.PrefixRule); rows > 0 || rules > 1 {
+	if rows, rules := r.leader.rows(retention.PrefixRows), r.leader.rows(retention.PrefixRule); rows > 0 || rules > 1 {
 		r.t.Errorf("%d retained rows and %d rules are left", rows, rules)
 	}
 }

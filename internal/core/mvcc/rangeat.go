@@ -46,7 +46,7 @@ func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtRes
 	defer compacted.Close()
 	resp := &kvpb.RangeAtResponse{Revision: p.Revision, AtRevision: r.Revision}
 	state := p.state(p.current(view))
-	history := retention.History{Rows: retention.Reader(state, p.rules), Compacted: p.Compacted}
+	history := retention.History{Rows: retention.ReaderOf(state, p.rules), Compacted: p.Compacted}
 	if r.TimeNanos != 0 {
 		if resp.AtRevision, err = p.RevisionAt(r.TimeNanos, now); api.KindOf(err) == api.KindCompacted && len(r.Key) > 0 {
 			resp.AtRevision, err = history.RevisionAt(r)

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -82,7 +82,7 @@ func (f *retentionFixture) compact() {
 // sweep finishes the work of the rules, and returns the number of steps.
 func (f *retentionFixture) sweep() (steps int) {
 	for ; f.Published().SweepDue(f.now); steps++ {
-		f.do(restore.Sweep())
+		f.do(backuppages.SweepCommand())
 	}
 	return steps
 }
@@ -245,8 +245,8 @@ func TestRangeAtLastWeek(t *testing.T) {
 
 func TestRetentionRefusals(t *testing.T) {
 	old := newFixture(t)
-	for _, res := range old.apply(retainCommand("a", 1, 0), purgeCommand([]byte("a"), nil), restore.Sweep()).Results[0] {
-		if res.Err == nil || res.Err.Kind != api.KindUnavailable || old.stateKeys(retained.PrefixRule) > 0 {
+	for _, res := range old.apply(retainCommand("a", 1, 0), purgeCommand([]byte("a"), nil), backuppages.SweepCommand()).Results[0] {
+		if res.Err == nil || res.Err.Kind != api.KindUnavailable || old.stateKeys(retention.PrefixRule) > 0 {
 			t.Errorf("below cluster version 3: %+v", res)
 		}
 	}
@@ -351,7 +351,7 @@ func TestRetainedRowsAreChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer view.Close()
-	it := view.Scan([]byte{retained.PrefixRows}, []byte{retained.PrefixRows + 1}, false)
+	it := view.Scan([]byte{retention.PrefixRows}, []byte{retention.PrefixRows + 1}, false)
 	defer it.Close()
 	rows := 0
 	for ; it.Next(); rows++ {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/restore"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/backuppages"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -153,13 +153,13 @@ func TestRetentionWorkIsBounded(t *testing.T) {
 			if rows := f.cost(do); rows > 12*step {
 				t.Fatalf("%s: a command cost %d rows", what, rows)
 			}
-			do = func() { f.do(restore.Sweep()) }
+			do = func() { f.do(backuppages.SweepCommand()) }
 		}
 	}
 	f.do(puts...)
 	bounded("a new rule", func() { f.do(retainCommand("k", 3, 0)) })
 	bounded("a new bucket", func() {
-		f.custom(func(b *batch) error { return f.features.retention.SetRule("k", true, retained.Policy{Versions: 1}) })
+		f.custom(func(b *batch) error { return f.features.retention.SetRule("k", true, retention.Policy{Versions: 1}) })
 	})
 	f.do(puts...)
 	f.do(puts...)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -46,7 +46,7 @@ func (it *reusingIterator) Value() []byte {
 
 func (s *rowsState) Write(muts []store.Mutation) error {
 	for _, m := range muts {
-		if m.Key[0] == retained.PrefixRows || m.Key[0] == retained.PrefixRule {
+		if m.Key[0] == retention.PrefixRows || m.Key[0] == retention.PrefixRule {
 			s.written = append(s.written, fmt.Sprintf("%q %x %d %v", m.Key, m.Value, m.TS, m.Delete))
 		}
 	}
@@ -64,7 +64,7 @@ func (v *rowsView) Close() { v.closed = true; v.View.Close() }
 
 func (v *rowsView) Scan(lower, upper []byte, reverse bool) store.Iterator {
 	it := &reusingIterator{Iterator: v.View.Scan(lower, upper, reverse)}
-	if lower[0] != retained.PrefixRows {
+	if lower[0] != retention.PrefixRows {
 		return it
 	}
 	v.s.open++

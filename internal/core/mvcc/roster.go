@@ -8,7 +8,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
@@ -39,7 +38,7 @@ func RosterIn(rows []store.Mutation) (*command.Roster, error) {
 
 func decodeRoster(b []byte) (*command.Roster, error) {
 	var encoded []byte
-	if err := row.Decode(rosterKey, b, nil, &encoded); err != nil {
+	if err := stored.DecodeRow(rosterKey, b, nil, &encoded); err != nil {
 		return nil, err
 	}
 	r := &command.Roster{}

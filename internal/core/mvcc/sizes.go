@@ -3,14 +3,14 @@ package mvcc
 import (
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/sizes"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 // CheckSizes validates a request for sizes, as Check does for a command.
-func CheckSizes(r *kvpb.SizesRequest) error { return sizes.Check(r) }
+func CheckSizes(r *kvpb.SizesRequest) error { return query.CheckSizes(r) }
 
 // Sizes returns one page of a report on how much space the folders and keys under a prefix use.
 func (p *Published) Sizes(r *kvpb.SizesRequest) (*kvpb.SizesResponse, error) {
@@ -28,7 +28,7 @@ func (p *Published) Sizes(r *kvpb.SizesRequest) (*kvpb.SizesResponse, error) {
 		return nil, errors.New("mvcc: the store cannot scan versions")
 	}
 	src := p.current(view)
-	state := sizes.State{Versions: versions, CompactedTS: p.compactedTS, Retained: retention.Reader(p.state(src), p.rules), Spend: src.Spend}
+	state := query.SizesState{Versions: versions, CompactedTS: p.compactedTS, Retained: retention.ReaderOf(p.state(src), p.rules), Spend: src.Spend}
 	resp, err := state.Page(r, p.m.limits.sizes)
 	if err != nil {
 		return nil, err

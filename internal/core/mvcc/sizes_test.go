@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/sizes"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -98,7 +98,7 @@ func TestSizesAgreeWithQuotas(t *testing.T) {
 		}
 		depth := rng.Int64N(4)
 		want, _ := allSizes(t, f.Published(), "/", depth)
-		f.limits.sizes = sizes.Limits{Versions: 1 + rng.IntN(9), ValueBytes: 1 + rng.IntN(200), RetainedRows: 1 + rng.IntN(9), ReplyBytes: 1 + rng.IntN(300)}
+		f.limits.sizes = query.SizesLimits{Versions: 1 + rng.IntN(9), ValueBytes: 1 + rng.IntN(200), RetainedRows: 1 + rng.IntN(9), ReplyBytes: 1 + rng.IntN(300)}
 		if got, pages := allSizes(t, f.Published(), "/", depth); !maps.Equal(got, want) || pages < 2 {
 			t.Fatalf("round %d: %d pages of %+v have %v, want %v", round, pages, f.limits.sizes, got, want)
 		}

@@ -4,7 +4,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -127,7 +127,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 		due = due || sweep.LowSpace != p.rules.Low() || purgesDue(&p.purges, now)
 	case due && s.Low && s.CopyBytes < int64(limits.CopyBytes):
 		// In cluster version 3, a sweep cannot skip the copying of values, so the whole sweep waits if it would copy too much.
-		err = p.readRetained(func(r *retained.Reader) (err error) {
+		err = p.readRetained(func(r *retention.Reader) (err error) {
 			due, err = r.CopiesWithin(limits, max(s.CopyBytes, 0))
 			return err
 		})

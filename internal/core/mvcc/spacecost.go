@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -113,7 +113,7 @@ func (k *costEstimate) key(key []byte, kind deletionKind) {
 	}
 	row := int64(len(key)) + rowBytes
 	k.DeleteBytes += kind.rows * row
-	var buf [api.MaxNestedRules + 1]*retained.Rule
+	var buf [api.MaxNestedRules + 1]*retention.Rule
 	for _, r := range k.p.rules.Covering(buf[:0], key) {
 		if !r.Bucket || kind.bucketMarker {
 			k.RuleBytes += rowsPerRule * row
@@ -203,7 +203,7 @@ func (k *costEstimate) read(fn func(*pending.Source) error) {
 
 // pass adds the cost of changing a retention rule. The change runs one step of the rule's background pass over its keys, which
 // may copy values.
-func (k *costEstimate) pass(r *retained.Rule) {
+func (k *costEstimate) pass(r *retention.Rule) {
 	if r != nil && r.Holding() {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
 	}

@@ -4,7 +4,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mutant"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -132,7 +131,7 @@ func (p *Published) Timers(fn func(Timer) error) error {
 	}
 	var words [2]uint64
 	var tail []byte
-	return row.Scan(view, []byte{stored.PrefixTTL}, []byte{stored.PrefixTTL + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
+	return stored.ScanRows(view, []byte{stored.PrefixTTL}, []byte{stored.PrefixTTL + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
 		since, err := stored.TTLSince(stateKey, tail)
 		if err != nil {
 			return false, err

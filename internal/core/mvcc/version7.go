@@ -3,7 +3,7 @@ package mvcc
 import (
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/conflict"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -20,7 +20,7 @@ func RequireVersion7(members *command.Roster, c *command.Command) error {
 		return capability.OwnedPuts.Require(members, "a put with bucket_owned")
 	case txn.GetDryRun():
 		return capability.DryRuns.Require(members, "a dry run")
-	case conflict.MayRewrite(txn):
+	case query.MayRewrite(txn):
 		return capability.PutAndDelete.Require(members, "a transaction that puts and deletes the same key")
 	}
 	return nil

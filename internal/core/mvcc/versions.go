@@ -157,9 +157,9 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 
 // compacted adds the versions up to the compacted revision. src reads as of that revision.
 func (v *versionsPage) compacted(src *pending.Source) error {
-	h := retention.History{Rows: retention.Reader(v.p.state(v.src), v.p.rules), Compacted: v.p.Compacted}
+	h := retention.History{Rows: retention.ReaderOf(v.p.state(v.src), v.p.rules), Compacted: v.p.Compacted}
 	q := retention.VersionsQuery{Request: v.r, Before: v.before, Limit: max(v.limit-len(v.resp.Events), 1), Index: v.p.Index}
-	return h.Versions(retention.Reader(v.p.state(src), v.p.rules), v.p.m.listings, q, v.resp, v)
+	return h.Versions(retention.ReaderOf(v.p.state(src), v.p.rules), v.p.m.listings, q, v.resp, v)
 }
 
 // ttlsChanged reports whether a bucket in the range may have changed its time to live since the request's after_revision, or

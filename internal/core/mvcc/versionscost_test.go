@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -102,8 +101,8 @@ func TestListingIsBoundedInBytes(t *testing.T) {
 	must(t, err)
 	defer view.Close()
 	const bytes = 4000
-	r := retention.Reader(p.state(p.current(view)), p.rules)
-	l, err := r.List(r, retained.ListQuery{Key: []byte("k"), End: []byte("l"), Before: api.End(p.Revision), Least: 2, Bytes: bytes})
+	r := retention.ReaderOf(p.state(p.current(view)), p.rules)
+	l, err := r.List(r, retention.ListQuery{Key: []byte("k"), End: []byte("l"), Before: api.End(p.Revision), Least: 2, Bytes: bytes})
 	must(t, err)
 	if l.Bytes > bytes || l.Bytes < bytes/2 || !l.More || l.Refs[0].Position.Revision != p.Revision {
 		t.Errorf("the listing has %d versions in %d bytes, and more is %v", len(l.Refs), l.Bytes, l.More)

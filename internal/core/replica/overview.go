@@ -8,7 +8,7 @@
 //
 //  1. Propose puts the command into a queue that is fair among senders (line.go). A retry of a command that is already being
 //     replicated waits for the result of the first copy instead (repeats.go).
-//  2. Effects packs waiting commands into log entries and proposes them to raft (proposals.go). Package pacer decides how long
+//  2. Effects packs waiting commands into log entries and proposes them to raft (proposals.go). The pacer (pacer.go) decides how long
 //     to wait for more commands. The header of each entry has the proposer's id and a sequence number.
 //  3. Raft returns the messages for the followers (Effects.Send) and the write to the local log (Effects.Append). The owner
 //     performs both at the same time, and calls Appended when the write is durable.
@@ -23,7 +23,7 @@
 //
 //   - Fewer and smaller messages: notices.go, hedge.go, resends.go.
 //   - Followers that lag: catchup.go, logholds.go, snapshot.go, snapshotretry.go.
-//   - The choice of a leader: health.go, disk.go, reports.go, offers.go, succession.go, handover.go, invitation.go. See
+//   - The choice of a leader: health.go, disk.go, latency.go, reports.go, offers.go, succession.go, handover.go, invitation.go. See
 //     docs/internals/decisions/0045-leadership-follows-health.md.
 //   - Membership changes: members.go, settling.go.
 //

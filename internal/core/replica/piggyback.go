@@ -27,7 +27,7 @@ type piggyback struct {
 	chosen  bool   // an operator has chosen the receiver as the new leader
 }
 
-// msgReport is the type of the messages whose Context is a report of package latency. Raft never sends
+// msgReport is the type of the messages whose Context is a latencyReport. Raft never sends
 // that type to a peer.
 const msgReport = raftpb.MsgBeat
 

@@ -6,7 +6,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/replica/internal/pacer"
 )
 
 // proposals are a leader's: those that wait for an entry, and those behind the
@@ -20,7 +19,7 @@ type proposals struct {
 	inFlight map[string]inFlight // the commands of proposed, by message id
 	applying []applying          // committed, oldest first
 	lost     []Proposal
-	pacer    pacer.Pacer
+	pacer    pacer
 }
 
 // group is what one proposed entry carries.
@@ -46,7 +45,7 @@ type applying struct {
 // The sequence starts at a random place, so that an entry which an earlier
 // life of this node proposed is not taken for one of this life.
 func newProposals(cfg Config) proposals {
-	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), inFlight: map[string]inFlight{}, pacer: pacer.New(cfg.Tuning.GatherDelay)}
+	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), inFlight: map[string]inFlight{}, pacer: newPacer(cfg.Tuning.GatherDelay)}
 }
 
 // Propose queues a command for the log. If there are too many, the next Effects

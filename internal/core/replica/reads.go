@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/internal/core/mutant"
-	"github.com/kvorum/kvorum/internal/core/replica/internal/pacer"
 )
 
 // reads are the linearizable reads of this node: those that wait for a round,
@@ -20,7 +19,7 @@ type reads struct {
 	next    uint64 // number of the next round; starts at the nonce
 	waiting []Read
 	rounds  []round
-	pacer   pacer.Pacer
+	pacer   pacer
 	// repeatAt is when another round begins if one is still unanswered.
 	repeatAt int64
 }
@@ -32,7 +31,7 @@ type round struct {
 }
 
 func newReads(cfg Config) reads {
-	return reads{next: cfg.Nonce, pacer: pacer.New(cfg.Tuning.GatherDelay)}
+	return reads{next: cfg.Nonce, pacer: newPacer(cfg.Tuning.GatherDelay)}
 }
 
 // due is when the next round may start.

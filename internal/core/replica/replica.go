@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/internal/core/clustertime"
 	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
@@ -67,7 +66,7 @@ type Replica struct {
 	votingUntil int64   // see voted
 	yieldedTerm uint64  // see yields
 
-	clock    clustertime.Clock
+	clock    clusterClock
 	clockOff bool // the last Time was far from WallClock
 
 	proposals  proposals

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/kvorum/kvorum/internal/core/replica/internal/latency"
 )
 
 // latencyTimeoutsMax is the most by which measured latencies may extend a timeout, in election timeouts.
@@ -13,9 +11,9 @@ const latencyTimeoutsMax = 8
 
 // reports exchanges measurements of disk and network latency with the other voters.
 type reports struct {
-	latency.Monitor
+	latencyMonitor
 	due int64
-	// distance caches this node's shortest round-trip time to a quorum (latency.Estimate.Distance) as of the last measurement
+	// distance caches this node's shortest round-trip time to a quorum (latencyEstimate.Distance) as of the last measurement
 	// interval, because every step needs it.
 	distance int64
 	// diskMeasured is the end of the last measurement interval in which this node wrote to its log.
@@ -29,9 +27,9 @@ func (r *Replica) report() {
 	if r.now < m.due {
 		return
 	}
-	m.due = r.now + latency.Interval/2 + int64(r.cfg.Rand()%uint64(latency.Interval))
+	m.due = r.now + latencyInterval/2 + int64(r.cfg.Rand()%uint64(latencyInterval))
 	m.Syncing(r.diskAge())
-	diskMeasured := m.CloseInterval(r.now - absentTimeouts*max(r.electionTimeout(), latency.Interval))
+	diskMeasured := m.CloseInterval(r.now - absentTimeouts*max(r.electionTimeout(), latencyInterval))
 	if diskMeasured {
 		m.diskMeasured = r.now
 	}
@@ -61,7 +59,7 @@ type Latencies struct {
 	// Sync is the median duration of the node's recent durable writes to the log, or 0 if that is unknown. SyncAge is the time
 	// since the last such write.
 	Sync, SyncAge int64
-	RoundTrips    map[uint64]latency.RoundTrip // by voter
+	RoundTrips    map[uint64]RoundTrip // by voter
 }
 
 // Latencies returns the measurements by which leaders compare the voters.

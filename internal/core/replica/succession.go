@@ -7,8 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
-
-	"github.com/kvorum/kvorum/internal/core/replica/internal/latency"
 )
 
 // A leader transfers the leadership to a follower that would be a better leader, judging first by connectivity, then by latency,
@@ -89,7 +87,7 @@ func (h *holdDown) begin(now, shortest int64) {
 type candidate struct {
 	id uint64
 	offer
-	latency.Estimate
+	latencyEstimate
 }
 
 // slowerThan returns whether c is much slower than other because of its disk or its round trips, or "" if c is not much slower.
@@ -144,7 +142,7 @@ func (r *Replica) bestMove() Move {
 	if self.reaches == 0 { // being unfit, for example because of an alarm, is no reason to hand over
 		self.reaches = uint64(1 + r.followersHeard())
 	}
-	unloaded := candidate{Estimate: r.reports.Unloaded()}
+	unloaded := candidate{latencyEstimate: r.reports.Unloaded()}
 	pinned := r.succession.pinnedTerm == r.role.Term && r.now < r.succession.pinnedUntil
 	candidates := r.candidates()
 	for _, c := range candidates {

@@ -6,7 +6,7 @@ const clockWarning = 30_000 * millisecond
 // TimeRecorded reports the newest timestamp that the state machine has recorded, or 0 if it has none.
 func (r *Replica) TimeRecorded(time int64) { r.clock.Recorded(time, r.now) }
 
-// Time returns the cluster's time as Unix time in nanoseconds: see package clustertime.
+// Time returns the cluster's time as Unix time in nanoseconds: see time_clock.go.
 // It is meaningful on the leader, which writes it into entries.
 func (r *Replica) Time() int64 {
 	own := r.cfg.WallClock()

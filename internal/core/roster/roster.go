@@ -1,12 +1,3 @@
-// Package roster has the rules for the cluster's membership, the roster. The roster is part of the replicated state. Only log
-// entries change it, and only by one member at a time, so that the quorums before and after a change have a node in common.
-//
-// A new member begins as a learner, which receives the log but does not count toward a quorum. It is promoted to a voter when it
-// has caught up. The id of a removed member is never reused, so that a node that does not know of its removal can be told apart
-// from a new node.
-//
-// The rules in this package do not depend on which nodes are running. The leader checks that a change leaves a quorum of
-// reachable nodes before it proposes the change: see package member.
 package roster
 
 import (

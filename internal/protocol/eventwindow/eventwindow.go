@@ -1,7 +1,3 @@
-// Package eventwindow keeps the newest events of a store in bounded memory, for readers that are a little
-// behind. Nodes, fan-outs, gateways and the KeyValue service each have such a window.
-//
-// A window knows nothing of compactions or permissions. Its owner decides what a reader may get.
 package eventwindow
 
 import (
@@ -10,7 +6,6 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/protocol/keyblock"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -70,7 +65,7 @@ type chunk[E Event] struct {
 	bytes  int
 	// keys returns the chunk's set of keys, with which a reader can skip a chunk that has no key of its range. The first call
 	// builds the set.
-	keys func() *keyblock.Set
+	keys func() *KeySet
 }
 
 // New returns an empty window for the events after a position.
@@ -104,12 +99,12 @@ func (w *Window[E]) Add(e E, bytes int) {
 }
 
 func newChunk[E Event](events []E, bytes int) *chunk[E] {
-	return &chunk[E]{events: events, bytes: bytes, keys: sync.OnceValue(func() *keyblock.Set {
+	return &chunk[E]{events: events, bytes: bytes, keys: sync.OnceValue(func() *KeySet {
 		keys := make([][]byte, len(events))
 		for i, e := range events {
 			keys[i] = e.GetKv().GetKey()
 		}
-		return keyblock.NewSet(keys)
+		return NewKeySet(keys)
 	})}
 }
 

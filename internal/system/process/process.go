@@ -1,4 +1,4 @@
-// Package process runs child processes for kvorum dev, tests and benchmarks, and builds the command
+// Package process finds and runs child processes for kvorum dev, tests and benchmarks, and builds the command
 // lines of a cluster's members. On Linux, a child does not outlive its parent.
 package process
 

@@ -9,7 +9,7 @@ import (
 )
 
 // leaf is a leaf node with one subscriber, which does not notice that the link breaks and moves to another node. It models
-// services/node/internal/leaflinks, with one table that all nodes share at once, and with a history that is never compacted.
+// services/node/internal/subscribers, with one table that all nodes share at once, and with a history that is never compacted.
 type leaf struct {
 	*subscriber
 	confirmed api.Position // its record in the table

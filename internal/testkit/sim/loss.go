@@ -3,12 +3,12 @@ package sim
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // unsound: the node has lost data that it had confirmed and has not got all of it
 // again, or something on its disk is damaged.
-func (n *node) unsound() bool { return n.membership.State != joining.StateMember || n.disk.rotten }
+func (n *node) unsound() bool { return n.membership.State != roster.StateMember || n.disk.rotten }
 
 // mayLose reports whether another node may lose its data: a majority of every possible set of voters must stay
 // intact. The data of removed nodes does not matter, and a node that never joined has none.

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
@@ -37,7 +36,7 @@ func (w *world) withIDs(ids []uint64) (all []*node) {
 func (w *world) newNode() *node {
 	n := &node{w: w, id: uint64(len(w.nodes) + 1)}
 	n.store = n.empty()
-	n.membership = joining.Membership{Incarnation: n.id, State: joining.StateMember}
+	n.membership = roster.Membership{Incarnation: n.id, State: roster.StateMember}
 	n.disk.w = w
 	w.nodes = append(w.nodes, n)
 	if w.watching != nil {

@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/internal/core/bus/membus"
-	"github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/lease"
 	"github.com/kvorum/kvorum/internal/core/lock"
 	"github.com/kvorum/kvorum/internal/core/member"
@@ -62,7 +61,7 @@ type node struct {
 	damage    error             // that raft has met in the log
 	// membership is on the disk as well; rejoining is not nil while a node that
 	// has lost its data is no member.
-	membership joining.Membership
+	membership roster.Membership
 	rejoining  *rejoin
 	ended      bool // it was told that it is no member any more
 
@@ -80,7 +79,7 @@ func (n *node) start() {
 	n.member, err = member.New(replica.Config{
 		ID: n.id, Nonce: n.w.rng.Uint64(), Log: watchedLog{n.store.Log(), n}, Applied: at,
 		Rand: n.w.rng.Uint64, WallClock: func() int64 { return n.time.wall(n.w.now) }, Logger: quiet{},
-		Tuning: n.w.o.tuning(), Replaced: n.membership.State == joining.StateReplaced, MinTerm: n.membership.MinTerm, Priority: n.priority(),
+		Tuning: n.w.o.tuning(), Replaced: n.membership.State == roster.StateReplaced, MinTerm: n.membership.MinTerm, Priority: n.priority(),
 	}, opened, n.now())
 	n.must(err)
 	n.replica, n.clock, n.machine = n.member.Replica, n.member.Leases, n.w.scaled(machine)

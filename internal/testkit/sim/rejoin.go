@@ -2,7 +2,7 @@ package sim
 
 import (
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // helloEvery is how often a node without data greets the others.
@@ -14,8 +14,8 @@ type rejoin struct {
 	damaged bool // its data is there, and wrong
 	born    uint64
 	began   int64
-	since   joining.Since
-	replies map[uint64]joining.Reply
+	since   roster.Since
+	replies map[uint64]roster.HelloReply
 }
 
 // wipe takes what the node has on its disk, or makes it worthless.
@@ -24,7 +24,7 @@ func (n *node) wipe(damaged bool) {
 		n.crash(false)
 	}
 	n.lost = append(n.lost, n.store)
-	n.membership = joining.Membership{}
+	n.membership = roster.Membership{}
 	r := &rejoin{n: n, damaged: damaged, born: uint64(1_000_000 + n.w.id()), began: n.w.now}
 	n.rejoining = r
 	n.w.after(n.w.between(50, 5000), r.again)
@@ -38,29 +38,29 @@ func (r *rejoin) again() {
 		return
 	}
 	if len(r.replies) > 0 { // a founder that was alone would found another cluster
-		self := joining.Self{ID: n.id, Incarnation: r.born, Damaged: r.damaged, Roster: &command.Roster{Voters: w.bootstrap().GetConfState().GetVoters()}}
-		d := joining.Decide(self, r.replies, r.since)
+		self := roster.Self{ID: n.id, Incarnation: r.born, Damaged: r.damaged, Roster: &command.Roster{Voters: w.bootstrap().GetConfState().GetVoters()}}
+		d := roster.DecideJoin(self, r.replies, r.since)
 		switch r.since = d.Since; d.Outcome {
-		case joining.Begin:
+		case roster.Begin:
 			r.begin(d.Membership)
 			return
-		case joining.Removed:
+		case roster.Removed:
 			if n.belongs() {
 				w.fail("node %d, which is a member, is told that it was removed", n.id)
 			}
 			r.end()
 			return
-		case joining.Join:
+		case roster.Join:
 			if !n.belongs() { // otherwise the leader refuses
 				r.end()
 				return
 			}
-		case joining.WaitLeader, joining.WaitFounders:
+		case roster.WaitLeader, roster.WaitFounders:
 		default:
 			w.fail("node %d, which has lost its data, is told %d", n.id, d.Outcome)
 		}
 	}
-	r.replies = map[uint64]joining.Reply{}
+	r.replies = map[uint64]roster.HelloReply{}
 	for _, other := range w.nodes {
 		if other != n {
 			r.greet(other)
@@ -70,7 +70,7 @@ func (r *rejoin) again() {
 }
 
 // begin makes the node a member again, with nothing on its disk.
-func (r *rejoin) begin(m joining.Membership) {
+func (r *rejoin) begin(m roster.Membership) {
 	n, w := r.n, r.n.w
 	w.tell("node %d begins anew in term %d, as of %d changes of the members", n.id, m.MinTerm, m.Roster.GetChanges())
 	w.report.Rejoined++
@@ -92,7 +92,7 @@ func (r *rejoin) end() {
 // links that are cut.
 func (r *rejoin) greet(other *node) {
 	n, w := r.n, r.n.w
-	hello := joining.Hello{Node: n.id, Incarnation: r.born, After: r.since.Term}
+	hello := roster.Hello{Node: n.id, Incarnation: r.born, After: r.since.Term}
 	cut := func() bool { return w.net.IsCut(cluster, n.id, other.id) || w.net.IsCut(cluster, other.id, n.id) }
 	answer := func() {
 		reply := other.answer(hello)
@@ -115,15 +115,15 @@ func (r *rejoin) greet(other *node) {
 
 // answer tells a node that asks what this one knows: of the members, what it has
 // applied. A leader that still counts on that node's old log hands over.
-func (n *node) answer(h joining.Hello) joining.Reply {
+func (n *node) answer(h roster.Hello) roster.HelloReply {
 	if r := n.rejoining; r != nil {
-		reply := joining.Reply{Membership: joining.Membership{Incarnation: r.born}}
+		reply := roster.HelloReply{Membership: roster.Membership{Incarnation: r.born}}
 		if r.damaged {
-			reply.State = joining.StateDamaged
+			reply.State = roster.StateDamaged
 		}
 		return reply
 	}
-	reply := joining.Reply{Membership: n.membership, Term: n.role.Term, Leading: n.role.Leading}
+	reply := roster.HelloReply{Membership: n.membership, Term: n.role.Term, Leading: n.role.Leading}
 	if reply.Roster = n.machine.Published().Roster; reply.Roster.GetVersion() == 0 {
 		reply.Roster = nil
 	}
@@ -136,15 +136,15 @@ func (n *node) answer(h joining.Hello) joining.Reply {
 // vouch waits until a node that began anew has applied all that was committed
 // when it asked, and makes it a full member: on its disk before it votes.
 func (n *node) vouch() {
-	if n.membership.State != joining.StateReplaced {
+	if n.membership.State != roster.StateReplaced {
 		return
 	}
 	again := func() { n.later(helloEvery, n.vouch) }
 	n.call(func() {
 		n.read(&request{refuse: again, done: func() {
-			if n.membership.State == joining.StateReplaced {
+			if n.membership.State == roster.StateReplaced {
 				n.w.tell("node %d takes part in elections again", n.id)
-				n.membership.State, n.membership.MinTerm = joining.StateMember, n.role.Term
+				n.membership.State, n.membership.MinTerm = roster.StateMember, n.role.Term
 				n.call(func() { n.replica.Vouch() })
 			}
 		}})

@@ -2,9 +2,9 @@ package sim
 
 import (
 	"github.com/kvorum/kvorum/internal/core/capability"
-	"github.com/kvorum/kvorum/internal/core/clustertime"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
+	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -75,7 +75,7 @@ func (j *judge) times(events []*kvpb.Event) {
 	if w.o.Upgrade != UpgradeOneClock || w.o.Nodes < 3 || w.o.Members != 0 {
 		return
 	}
-	if latest := wallEpoch + w.now + w.now/million*2*w.o.ClockPPM + 2*clustertime.Tolerance; p.Time > latest {
+	if latest := wallEpoch + w.now + w.now/million*2*w.o.ClockPPM + 2*replica.ClockTolerance; p.Time > latest {
 		w.fail("the cluster's time is %d ms ahead", (p.Time-latest)/ms)
 	}
 }

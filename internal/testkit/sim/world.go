@@ -9,7 +9,7 @@ import (
 	"runtime/debug"
 
 	"github.com/kvorum/kvorum/internal/core/bus/membus"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 const (
@@ -96,7 +96,7 @@ func Trace(o Options, print func(string)) (report Report, err error) {
 	for i := range uint64(o.Nodes) {
 		n := &node{w: w, id: i + 1}
 		n.store = n.empty()
-		n.membership = joining.Membership{Incarnation: n.id, State: joining.StateMember, Founders: w.founders()}
+		n.membership = roster.Membership{Incarnation: n.id, State: roster.StateMember, Founders: w.founders()}
 		n.disk.w = w
 		w.nodes = append(w.nodes, n)
 	}

@@ -1,4 +1,4 @@
-// Package lockkey recognises the keys with which leases contend for a lock, as libs/api/LEASES.md specifies them.
+// Package lockkey has the format of the keys with which leases contend for a lock or a semaphore, as libs/api/LEASES.md specifies them.
 package lockkey
 
 import (

@@ -3,7 +3,7 @@ package hub
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 )
 
 const (
@@ -60,7 +60,7 @@ type bounds struct{ window, queues, reads int }
 
 func newBounds() bounds {
 	divisor := 1
-	if hostmem.Scarce() {
+	if resources.MemoryIsScarce() {
 		divisor = 16
 	}
 	return bounds{window: max(windowBytes/divisor, 2*windowBytesMin), queues: queuesBytes / divisor, reads: readsMax / divisor}

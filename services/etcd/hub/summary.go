@@ -3,7 +3,7 @@ package hub
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/protocol/keyblock"
+	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -18,7 +18,7 @@ type summaries struct {
 
 // summary holds the keys of a run of consecutive events.
 type summary struct {
-	keys    *keyblock.Set
+	keys    *eventwindow.KeySet
 	changed []int64 // the last revision of each key, indexed by the key's rank in keys
 	last    int64   // the revision of the last event
 }
@@ -30,7 +30,7 @@ func (all *summaries) add(events []*kvpb.Event) {
 	for i, e := range events {
 		keys[i] = e.Kv.Key
 	}
-	s := summary{keys: keyblock.NewSet(keys), last: events[len(events)-1].Kv.ModRevision}
+	s := summary{keys: eventwindow.NewKeySet(keys), last: events[len(events)-1].Kv.ModRevision}
 	s.changed = make([]int64, s.keys.Len())
 	for _, e := range events {
 		s.changed[s.keys.Rank(e.Kv.Key)] = e.Kv.ModRevision

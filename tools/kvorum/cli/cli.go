@@ -1,16 +1,16 @@
 package cli
 
-import "github.com/kvorum/kvorum/tools/kvorum/internal/command"
+import "github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 
 // Exit codes.
 const (
-	ExitOK    = command.ExitOK
-	ExitError = command.ExitError
-	ExitUsage = command.ExitUsage
+	ExitOK    = subcommand.ExitOK
+	ExitError = subcommand.ExitError
+	ExitUsage = subcommand.ExitUsage
 	// ExitNo is the answer "no": the key, lease or user does not exist, or a condition
 	// did not hold.
-	ExitNo = command.ExitNo
+	ExitNo = subcommand.ExitNo
 )
 
 // Streams are the standard streams of a process: In, Out and Err.
-type Streams = command.Streams
+type Streams = subcommand.Streams

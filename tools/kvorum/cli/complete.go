@@ -14,9 +14,8 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 )
 
 const (
@@ -34,11 +33,11 @@ func complete(ctx context.Context, out io.Writer, args []string) error {
 		return nil
 	}
 	typed := words[len(words)-1]
-	s := &command.Session{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}
+	s := &subcommand.Session{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}
 	defer func() { s.Token.Close() }()
 	candidates, kind, flag := analyseLine(s, words[1:len(words)-1], typed)
 	if kind == fileArgument {
-		return command.ErrNo
+		return subcommand.ErrNo
 	}
 	ctx, cancel := context.WithTimeout(ctx, completeTimeout)
 	defer cancel()
@@ -91,7 +90,7 @@ func kindOf(owner, placeholder string) argumentKind {
 // analyseLine parses the words of a command line before the word that is being typed, and sets the session's connection flags
 // from them. It returns the completions that are known without a cluster, and the kind of name to look up in the cluster for
 // further completions. If typed has the form "--name=value", the result flag is "--name=".
-func analyseLine(s *command.Session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
+func analyseLine(s *subcommand.Session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
 	root := s.GlobalFlags("")
 	root.SetInterspersed(false)
 	root.Usage = func() {}
@@ -100,17 +99,17 @@ func analyseLine(s *command.Session, before []string, typed string) (candidates 
 	fs.Usage = root.Usage
 	if c != nil {
 		if c.Local {
-			fs = command.FlagSet()
+			fs = subcommand.FlagSet()
 		}
 		fs.AddFlagSet(c.Flags)
 		_ = fs.Parse(root.Args()[1:])
 	}
-	_ = command.ApplyVariables(s, root, fs)
+	_ = subcommand.ApplyVariables(s, root, fs)
 
 	var valueOf *pflag.Flag
 	if name, _, ok := strings.Cut(typed, "="); ok && strings.HasPrefix(name, "--") {
 		valueOf, flag = fs.Lookup(name[2:]), name+"="
-	} else if n := len(before) - 1; n >= 0 && strings.HasPrefix(before[n], "-") && command.TakesNext(fs, before[n]) {
+	} else if n := len(before) - 1; n >= 0 && strings.HasPrefix(before[n], "-") && subcommand.TakesNext(fs, before[n]) {
 		valueOf = fs.Lookup(strings.TrimPrefix(before[n], "--"))
 		if valueOf == nil {
 			valueOf = fs.ShorthandLookup(before[n][1:])
@@ -148,9 +147,9 @@ func analyseLine(s *command.Session, before []string, typed string) (candidates 
 }
 
 // nextArgument returns the candidates and the kind of the positional argument that follows args.
-func nextArgument(c *command.Command, args []string) (candidates []string, kind argumentKind) {
+func nextArgument(c *subcommand.Command, args []string) (candidates []string, kind argumentKind) {
 	usage := c.Args
-	if i := slices.IndexFunc(c.Verbs, func(v command.Verb) bool { return len(args) > 0 && v.Name == args[0] }); i >= 0 {
+	if i := slices.IndexFunc(c.Verbs, func(v subcommand.Verb) bool { return len(args) > 0 && v.Name == args[0] }); i >= 0 {
 		usage, args = c.Verbs[i].Args, args[1:]
 	} else if len(c.Verbs) > 0 && len(args) == 0 {
 		for _, v := range c.Verbs {
@@ -173,7 +172,7 @@ func nextArgument(c *command.Command, args []string) (candidates []string, kind 
 }
 
 // namesOf asks the cluster for candidates. After an error it returns none, because a shell has nowhere to show the error.
-func namesOf(ctx context.Context, s *command.Session, kind argumentKind, typed string) (names []string) {
+func namesOf(ctx context.Context, s *subcommand.Session, kind argumentKind, typed string) (names []string) {
 	if kind == otherArgument {
 		return nil
 	}
@@ -184,7 +183,7 @@ func namesOf(ctx context.Context, s *command.Session, kind argumentKind, typed s
 	defer c.Close()
 	switch kind {
 	case keyArgument:
-		return suggest.Children(ctx, c, typed)
+		return subcommand.ChildrenOf(ctx, c, typed)
 	case nodeArgument:
 		members, _ := c.Members(ctx)
 		return mapNames(members.GetMembers(), (*client.Member).GetName)

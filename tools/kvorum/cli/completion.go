@@ -4,24 +4,24 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 )
 
-func completionCommand() *command.Command {
-	script := func(text string) command.RunFunc {
-		return func(_ context.Context, s *command.Session, _ []string) error {
+func completionCommand() *subcommand.Command {
+	script := func(text string) subcommand.RunFunc {
+		return func(_ context.Context, s *subcommand.Session, _ []string) error {
 			_, err := fmt.Fprint(s.Out, text)
 			return err
 		}
 	}
-	return command.WithVerbs(&command.Command{Name: "completion", Summary: "print a shell completion script",
+	return subcommand.WithVerbs(&subcommand.Command{Name: "completion", Summary: "print a shell completion script",
 		Example: "kvorum completion fish >~/.config/fish/completions/kvorum.fish"},
 		"\nFor bash, add this line to ~/.bashrc; for zsh, its equivalent to ~/.zshrc:\n  source <(kvorum completion bash)\n\n"+
 			"Keys, nodes, users and roles come from the cluster that the command line or the environment names. Completion\n"+
 			"never asks for a password, waits up to two seconds, and offers about 500 keys.",
-		command.Verb{Name: "bash", Summary: "print the script for bash", Run: script(bashScript)},
-		command.Verb{Name: "zsh", Summary: "print the script for zsh", Run: script(zshScript)},
-		command.Verb{Name: "fish", Summary: "print the script for fish", Run: script(fishScript)})
+		subcommand.Verb{Name: "bash", Summary: "print the script for bash", Run: script(bashScript)},
+		subcommand.Verb{Name: "zsh", Summary: "print the script for zsh", Run: script(zshScript)},
+		subcommand.Verb{Name: "fish", Summary: "print the script for fish", Run: script(fishScript)})
 }
 
 // services are Kvorum's other programs. The completion scripts take these programs' flags from their --help output.

@@ -1,5 +1,5 @@
 // Package cli is the command line of kvorum: dispatch, help and completion.
-// main.go lists the commands. Each has its own file below ../internal/command,
+// main.go lists the commands. Each has its own file below ../internal/subcommand,
 // with its flags, its help and what it does. Commands use a
 // cluster only through libs/client, like any user's program.
 //

@@ -3,14 +3,14 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 )
 
 // ValueFlags returns the flags that take a value, by command, and the global ones for "".
 func ValueFlags() map[string][]string {
-	sets := map[string]*pflag.FlagSet{"": new(command.Session).GlobalFlags("")}
+	sets := map[string]*pflag.FlagSet{"": new(subcommand.Session).GlobalFlags("")}
 	for _, c := range commands() {
-		sets[c.Name] = command.FlagSet()
+		sets[c.Name] = subcommand.FlagSet()
 		sets[c.Name].AddFlagSet(c.Flags)
 	}
 	all := map[string][]string{}

@@ -8,22 +8,22 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/input/flaghelp"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/internal/input"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
 // maxHelpWidth keeps paragraphs readable on a wide terminal.
 const maxHelpWidth = 140
 
-func helpWidth(s *command.Session) int {
-	return min(cmp.Or(s.Width, term.Width(s.Out), flaghelp.Width), maxHelpWidth)
+func helpWidth(s *subcommand.Session) int {
+	return min(cmp.Or(s.Width, term.Width(s.Out), input.HelpWidth), maxHelpWidth)
 }
 
 // help prints the commands by group, each with a summary, and with an example if the terminal is wide enough.
-func help(s *command.Session, groups []command.Group) {
+func help(s *subcommand.Session, groups []subcommand.Group) {
 	var rows, withExamples [][]string
-	for _, c := range command.All(groups) {
+	for _, c := range subcommand.All(groups) {
 		example, _, _ := strings.Cut(c.Example, "\n")
 		row := []string{"  " + strings.TrimSuffix(c.Name+", "+c.Alias, ", "), c.Summary, example}
 		rows, withExamples = append(rows, row[:2]), append(withExamples, row)
@@ -37,25 +37,25 @@ func help(s *command.Session, groups []command.Group) {
 		fmt.Fprintf(s.Out, "\n%s:\n%s\n", g.Title, strings.Join(lines[:len(g.Commands)], "\n"))
 		lines = lines[len(g.Commands):]
 	}
-	fmt.Fprint(s.Out, flaghelp.Wrap(fmt.Sprintf("\nGlobal flags:\n%s\n%s\nExit codes: %s\n\nRun kvorum COMMAND --help for details.",
-		flaghelp.Format(s.HelpFlags("")), command.EnvironmentHelp, ExitCodes), helpWidth(s)))
+	fmt.Fprint(s.Out, input.WrapHelp(fmt.Sprintf("\nGlobal flags:\n%s\n%s\nExit codes: %s\n\nRun kvorum COMMAND --help for details.",
+		input.FormatFlags(s.HelpFlags("")), subcommand.EnvironmentHelp, ExitCodes), helpWidth(s)))
 }
 
 // commandHelp prints the help of one command.
-func commandHelp(s *command.Session, c *command.Command) {
+func commandHelp(s *subcommand.Session, c *subcommand.Command) {
 	text := fmt.Sprintf("%s.\n\nusage: kvorum %s\n", strings.ToUpper(c.Summary[:1])+c.Summary[1:], strings.TrimSpace(c.Name+" [flags] "+c.Args))
 	if d := description(c); d != "" {
 		text += "\n" + d + "\n"
 	}
 	if c.Flags != nil {
-		text += "\nFlags:\n" + flaghelp.Format(c.Flags)
+		text += "\nFlags:\n" + input.FormatFlags(c.Flags)
 	}
-	fmt.Fprint(s.Out, flaghelp.Wrap(text+"\n"+globalFlagNames(s), helpWidth(s)))
+	fmt.Fprint(s.Out, input.WrapHelp(text+"\n"+globalFlagNames(s), helpWidth(s)))
 }
 
 // globalFlagNames returns the last line of each command's help, which lists only the names of the global flags. Their
 // descriptions would push the command's own flags off the screen.
-func globalFlagNames(s *command.Session) string {
+func globalFlagNames(s *subcommand.Session) string {
 	var names []string
 	s.GlobalFlags("").VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
@@ -66,7 +66,7 @@ func globalFlagNames(s *command.Session) string {
 }
 
 // description returns the details of a command, followed by its examples.
-func description(c *command.Command) string {
+func description(c *subcommand.Command) string {
 	if c.Example == "" {
 		return c.Details
 	}

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
@@ -21,9 +21,9 @@ func TestExamples(t *testing.T) {
 		for line := range strings.Lines(strings.ReplaceAll(c.Example, "\\\n", "")) {
 			words := slices.DeleteFunc(strings.Fields(line), func(w string) bool { return w[0] == '<' || w[0] == '>' })
 			shown := commandNamed(words[1]) // with unset flags
-			fs := new(command.Session).GlobalFlags("")
+			fs := new(subcommand.Session).GlobalFlags("")
 			fs.AddFlagSet(shown.Flags)
-			err := flagvalue.Parse(fs, command.NumbersLast(fs, words[2:]))
+			err := input.ParseFlags(fs, subcommand.NumbersLast(fs, words[2:]))
 			if err != nil || fs.NArg() < shown.Least || fs.NArg() > shown.Most {
 				t.Errorf("%s: %d arguments, %v", line, fs.NArg(), err)
 			}
@@ -51,7 +51,7 @@ func TestHelpFits80Columns(t *testing.T) {
 }
 
 func TestTransferCommandsExist(t *testing.T) {
-	for _, name := range command.TransferCommands {
+	for _, name := range subcommand.TransferCommands {
 		if commandNamed(name) == nil {
 			t.Errorf("there is no command %s", name)
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 )
 
 // Command is the help of one command.
@@ -29,6 +29,6 @@ func Manual() (list []Command, global *pflag.FlagSet) {
 		}
 		list = append(list, Command{usage, c.Summary, description(c), c.Flags, names})
 	}
-	s := &command.Session{Server: command.DefaultServers, Timeout: client.DefaultTimeout}
+	s := &subcommand.Session{Server: subcommand.DefaultServers, Timeout: client.DefaultTimeout}
 	return list, s.HelpFlags("kvorum")
 }

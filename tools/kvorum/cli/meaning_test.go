@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 )
 
 func TestApplyWarnsOfNewKeysThatCannotBeFiles(t *testing.T) {
@@ -85,7 +85,7 @@ func TestBinaryOutputRefusesATerminal(t *testing.T) {
 func TestSaveReportsTheSizeOfTheFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup")
 	_, stdout, stderr := run(t, "", "snapshot", "save", file, "--server", kvorumtest.Start(t).URL())
-	if size := command.Size(uint64(must.In(t).Get(os.Stat(file)).Size())); !strings.Contains(stdout, " in "+size+" ") {
+	if size := subcommand.Size(uint64(must.In(t).Get(os.Stat(file)).Size())); !strings.Contains(stdout, " in "+size+" ") {
 		t.Errorf("the file has %s; stdout %q, stderr %q", size, stdout, stderr)
 	}
 }

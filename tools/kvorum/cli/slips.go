@@ -4,8 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/subcommand"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
@@ -30,18 +29,18 @@ var emptyArguments = []struct {
 var requiredArguments = map[string]string{"import nats-kv": "URL", "export nats-kv": "URL", "user limit": "NAME"}
 
 // checkRequired refuses an empty argument in requiredArguments.
-func checkRequired(c *command.Command, args []string) error {
+func checkRequired(c *subcommand.Command, args []string) error {
 	if len(args) < 2 || args[1] != "" {
 		return nil
 	}
 	if name, found := requiredArguments[c.Name+" "+args[0]]; found {
-		return command.Usagef("%s is empty: give it a value: usage: kvorum %s %s %[1]s ...", name, c.Name, args[0])
+		return subcommand.Usagef("%s is empty: give it a value: usage: kvorum %s %s %[1]s ...", name, c.Name, args[0])
 	}
 	return nil
 }
 
 // warnOfSlips prints warnings for the arguments in emptyArguments.
-func warnOfSlips(s *command.Session, c *command.Command, line cmdline.Line) {
+func warnOfSlips(s *subcommand.Session, c *subcommand.Command, line commandLine) {
 	if supervisor.Marked() { // the parent process has already printed the warnings
 		return
 	}

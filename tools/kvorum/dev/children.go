@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/svc/protected"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/process"
 )
 
@@ -57,7 +57,7 @@ func (l *layout) etcdFlags(p nodePorts) []string {
 
 // anonymousFlags returns the flags with which a cluster without users admits anyone who can reach --client-host.
 func (l *layout) anonymousFlags() []string {
-	if l.secure || protected.Loopback(l.listen(0)) {
+	if l.secure || svc.IsLoopback(l.listen(0)) {
 		return nil
 	}
 	return []string{"--allow-anonymous"}

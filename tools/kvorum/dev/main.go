@@ -10,8 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/input/flaghelp"
-	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/system/dirowner"
 )
@@ -85,9 +84,9 @@ func parse(args []string, stdout io.Writer) (options, error) {
 	fs := o.flags()
 	fs.SetOutput(stdout)
 	fs.Usage = func() {
-		fmt.Fprint(stdout, flaghelp.Wrap("usage: kvorum dev [flags]\n\n"+About+"\n\n"+flaghelp.Format(fs), flaghelp.Width))
+		fmt.Fprint(stdout, input.WrapHelp("usage: kvorum dev [flags]\n\n"+About+"\n\n"+input.FormatFlags(fs), input.HelpWidth))
 	}
-	if err := flagvalue.Parse(fs, args); err != nil {
+	if err := input.ParseFlags(fs, args); err != nil {
 		return o, err
 	}
 	o.consoleGiven = fs.Changed("console-port")

@@ -6,28 +6,28 @@ import (
 	"io"
 	"slices"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/program"
+	"github.com/kvorum/kvorum/internal/system/process"
 )
 
 // run prepares the data directory, checks everything that can be checked before a process starts, and runs the cluster.
 func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
-	nodeProgram, err := program.Find("kvorum-node")
+	nodeProgram, err := process.FindProgram("kvorum-node")
 	if err != nil {
 		return err
 	}
-	watchProgram, err := program.Find("kvorum-watch")
+	watchProgram, err := process.FindProgram("kvorum-watch")
 	if err != nil {
 		return err
 	}
 	var gatewayProgram string
 	if opts.etcdPort != 0 {
-		if gatewayProgram, err = program.Find("kvorum-etcd"); err != nil {
+		if gatewayProgram, err = process.FindProgram("kvorum-etcd"); err != nil {
 			return err
 		}
 	}
 	var consoleProgram string
 	if opts.consolePort != 0 {
-		consoleProgram, err = program.Find("kvorum-console")
+		consoleProgram, err = process.FindProgram("kvorum-console")
 		if err != nil && opts.consoleGiven {
 			return err
 		}

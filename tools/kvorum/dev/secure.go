@@ -19,7 +19,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/certs/authority"
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -153,7 +153,7 @@ func (l *layout) enableUsers(ctx context.Context, stderr io.Writer) error {
 	if status, err := c.AuthStatus(ctx); err != nil || status.GetEnabled() {
 		return err
 	}
-	password, err := textfile.ReadPassword(l.password())
+	password, err := input.ReadPasswordFile(l.password())
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/config"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 )
 
 // adaptEnvironment rewrites some AWS environment variables of this process, because the SDK has no options to override them.
@@ -74,7 +74,7 @@ func (d *decodedFiles) path(file string) string {
 	if err != nil {
 		return file // the SDK decides whether an unreadable file is an error
 	}
-	text, err := textfile.Decode(raw)
+	text, err := input.DecodeText(raw)
 	if err != nil {
 		d.err = fmt.Errorf("%s: %w", file, err)
 	}

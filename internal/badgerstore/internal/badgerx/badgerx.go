@@ -4,7 +4,8 @@
 //
 // To upgrade Badger, compare the bodies of the linked functions and the locking of the reflected
 // fields in both versions, adapt this package, and change TestedVersion. Then run all
-// tests below internal/badgerstore: sstable, manifest and memfile also depend on Badger's file formats.
+// tests below internal/badgerstore: package sstable, and manifest.go and memfile.go of package lsm, also depend on Badger's file
+// formats.
 package badgerx
 
 import (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
@@ -71,7 +71,7 @@ func ClearDamage(dir string) error {
 // Replace moves the files of a corrupt directory to AsideDir, and reinitializes the directory with the membership m. If AsideDir
 // exists already, it is kept, and the current files are deleted: they come from an unfinished rebuild. The node must have another
 // source for its data, and nobody may have the directory open.
-func Replace(dir string, id Identity, m joining.Membership) error {
+func Replace(dir string, id Identity, m roster.Membership) error {
 	lock, err := LockDir(dir)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
@@ -66,7 +66,7 @@ func TestTooFewDescriptors(t *testing.T) {
 // replaced would vote, or take its log for one that was never founded.
 func TestIdentityFlipped(t *testing.T) {
 	dir := t.TempDir()
-	newMember := joining.Membership{Incarnation: 22, State: joining.StateReplaced, MinTerm: 5, Reason: "a bit"}
+	newMember := roster.Membership{Incarnation: 22, State: roster.StateReplaced, MinTerm: 5, Reason: "a bit"}
 	file := IdentityFile{Identity: testIdentity, Initialized: true, Membership: newMember}
 	ok(t, WriteIdentity(dir, file))
 	path := filepath.Join(dir, "IDENTITY")

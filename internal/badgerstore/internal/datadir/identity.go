@@ -12,8 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/listing"
-	"github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/badgerstore/disk"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
@@ -29,7 +28,7 @@ const formatFounded = 2 // cluster version 0: the members are those that founded
 var formatNewest = formatFounded + int(roster.Supported())
 
 // formatOf returns the format that corresponds to the cluster version in m.
-func formatOf(m joining.Membership) int { return formatFounded + int(m.Roster.GetVersion()) }
+func formatOf(m roster.Membership) int { return formatFounded + int(m.Roster.GetVersion()) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -46,8 +45,8 @@ type IdentityFile struct {
 	Identity
 	// Initialized is false until the first start has created the log and the state. After that, a missing log or state is
 	// corruption, and is never created again: a node that forgot its votes could vote twice.
-	Initialized bool               `json:"initialized"`
-	Membership  joining.Membership `json:"membership"`
+	Initialized bool              `json:"initialized"`
+	Membership  roster.Membership `json:"membership"`
 	// Sum is the CRC-32C of the file's JSON without this field. A single flipped bit in Membership could let a node vote that
 	// must not.
 	Sum uint32 `json:"sum,omitempty"`
@@ -119,14 +118,14 @@ func readIdentity(dir string) (*IdentityFile, error) {
 
 // Inspect returns a directory's identity and membership without opening it. Both are zero if they are missing
 // or unreadable.
-func Inspect(dir string) (Identity, joining.Membership) {
+func Inspect(dir string) (Identity, roster.Membership) {
 	if found, err := readDamage(dir); err == nil && found != nil && found.Replace != nil {
 		return found.Replace.Identity, found.Replace.Membership
 	}
 	if file, err := readIdentity(dir); err == nil && file != nil {
 		return file.Identity, file.Membership
 	}
-	return Identity{}, joining.Membership{}
+	return Identity{}, roster.Membership{}
 }
 
 // CheckReadable fails if a directory has an identity that this program cannot read although it is not corrupt, such as that of a
@@ -141,7 +140,7 @@ func CheckReadable(dir string) error {
 // Create writes the identity of a node that was admitted to a cluster or is being restored. Open then creates the log and the
 // state. Create deletes the data of an unfinished start, of an unfinished restore, or of a removed member, and refuses a
 // directory with any other data.
-func Create(dir string, id Identity, m joining.Membership) (err error) {
+func Create(dir string, id Identity, m roster.Membership) (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("badgerstore: create the data directory: %w", err)
 	}
@@ -154,11 +153,11 @@ func Create(dir string, id Identity, m joining.Membership) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case old != nil && !slices.Contains([]string{"", joining.StateRemoved, joining.StateRestoring}, old.Membership.State):
+	case old != nil && !slices.Contains([]string{"", roster.StateRemoved, roster.StateRestoring}, old.Membership.State):
 		return fmt.Errorf("%w: %s already belongs to node %q", ErrOtherNode, dir, old.Name)
 	case old != nil:
 		// The identity is deleted last, because a log without an identity would look like corruption.
-		states, err := listing.Match(dir, "state-*")
+		states, err := disk.MatchFiles(dir, "state-*")
 		for _, path := range append(states, filepath.Join(dir, "log"), filepath.Join(dir, "IDENTITY")) {
 			err = errors.Join(err, os.RemoveAll(path))
 		}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/badgerx"
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/manifest"
 )
 
 // committer serializes all changes to a Badger database, and allows none after the first error.
@@ -77,7 +76,7 @@ func (c *committer) commit(made []*table.Table, change func() error) error {
 		t.IncrRef()
 	}
 	if path, ok := manifestError(err, "write"); ok {
-		return errors.Join(err, manifest.DropTorn(path))
+		return errors.Join(err, dropTornManifestRecord(path))
 	}
 	return err
 }
@@ -123,9 +122,9 @@ func (c *committer) close() error {
 // data.
 func (c *committer) flushFailed(err error) {
 	if path, ok := manifestError(err, "sync"); ok {
-		err = errors.Join(err, manifest.DropLast(path))
+		err = errors.Join(err, dropLastManifestRecord(path))
 	} else if path, ok := manifestError(err, "write"); ok {
-		err = errors.Join(err, manifest.DropTorn(path))
+		err = errors.Join(err, dropTornManifestRecord(path))
 	}
 	c.fail(err)
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/listing"
+	"github.com/kvorum/kvorum/internal/badgerstore/disk"
 )
 
 // removeEmptyFiles removes memtable and value log files of size 0, which Badger refuses to open. They result from a power failure
@@ -12,7 +12,7 @@ import (
 // size that Badger gave it on creation.
 func removeEmptyFiles(dir string) error {
 	for _, pattern := range []string{"*.mem", "*.vlog"} {
-		paths, err := listing.Match(dir, pattern)
+		paths, err := disk.MatchFiles(dir, pattern)
 		if err != nil {
 			return err
 		}

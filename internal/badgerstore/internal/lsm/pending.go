@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/keyindex"
 	"github.com/kvorum/kvorum/internal/core/store"
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 )
 
 // The buffered writes are passed to Badger once they reach handOverBytes. While the disk is slow, up to aheadBytes are buffered.
@@ -43,7 +43,7 @@ type pending struct {
 	room      []byte                       // the encoding buffer, reused for each batch that is passed to Badger
 	compactor *compactor
 	ready     int  // see Shape.ReadyBytes
-	scarce    bool // see hostmem.Scarce
+	scarce    bool // see resources.MemoryIsScarce
 	many      bool // the last batch passed to Badger had at least p.ready bytes
 	loaded    bool // Badger's memtable has writes
 
@@ -89,7 +89,7 @@ func newPending(c *committer, opts Options) *pending {
 	db := c.db
 	newest := store.TS(db.MaxVersion())
 	index := newIndex(opts, keysIn(db), newest)
-	p := &pending{scarce: hostmem.Scarce(), space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
+	p := &pending{scarce: resources.MemoryIsScarce(), space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
 	p.versions.Store(newVersionCache())
 	return p
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/dgraph-io/ristretto/v2/z"
 
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/memfile"
 )
 
 // Badger keeps the file of a flushed memtable until the last iterator over it closes, and replays
@@ -104,7 +103,7 @@ func memtableProgress(path string, capacity int64) (p progress, full bool, err e
 	if err != nil {
 		return p, false, err
 	}
-	for r := range memfile.Records(file.Data) {
+	for r := range memRecords(file.Data) {
 		capacity -= int64(r.Size + skl.MaxNodeSize)
 		if string(r.Key) == markKey {
 			p.mark = max(p.mark, r.Version)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/badgerstore/disk"
 	"github.com/kvorum/kvorum/internal/badgerstore/internal/datadir"
-	"github.com/kvorum/kvorum/internal/badgerstore/internal/listing"
 )
 
 // ListedTables returns the numbers of the tables that the manifest in dir lists. The directory may also contain incomplete tables
@@ -29,7 +28,7 @@ func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) 
 	f, err := os.Open(path)
 	if err != nil && datadir.Absent(path) {
 		// Without a manifest, Badger would treat the directory as new, and delete the tables.
-		left, err := listing.Match(dir, "*.sst")
+		left, err := disk.MatchFiles(dir, "*.sst")
 		if len(left) > 0 {
 			return nil, datadir.Corruptf(dir, "the file %s is missing, but tables exist", badger.ManifestFilename)
 		}
@@ -52,7 +51,7 @@ func RemoveUnlisted(dir string, opts badger.Options) error {
 	if err != nil {
 		return err
 	}
-	paths, err := listing.Match(dir, "*.sst")
+	paths, err := disk.MatchFiles(dir, "*.sst")
 	for _, path := range paths {
 		if number, ok := table.ParseFileID(path); ok && !slices.Contains(listed, number) {
 			err = errors.Join(err, os.Remove(path))

@@ -96,15 +96,15 @@ type backlog struct {
 
 type subscriber struct {
 	id     uint64 // older connections have lower ids
-	socket socket
+	socket subscriberSocket
 	unread func() (inServer, inSocket int64)
 	// bytes and magnitude are the results of the last measurement. Backlogs of the same magnitude differ by less than a factor of two.
 	bytes     int64
 	magnitude int
 }
 
-// socket is a TCP connection.
-type socket interface {
+// subscriberSocket is a TCP connection.
+type subscriberSocket interface {
 	syscall.Conn
 	SetLinger(seconds int) error
 	Close() error
@@ -113,7 +113,7 @@ type socket interface {
 func (t *Table) newBacklog() *backlog {
 	b := &backlog{warn: t.srv.Warnf}
 	for _, c := range t.Subscribers() {
-		conn, open := natsx.Socket(c).(socket)
+		conn, open := natsx.Socket(c).(subscriberSocket)
 		s := &subscriber{id: c.GetID(), socket: conn}
 		queued := natsx.Queued(c)
 		s.unread = func() (inServer, inSocket int64) {

@@ -1,25 +1,3 @@
-// Package connections lists, measures and closes the connections of clients and leaf nodes to a server of the client bus.
-//
-// nats-server limits each connection separately. A node must also limit all connections together, and needs facts about them that
-// the server does not report. There is one Table for each server. The server owns the connections, and the Table looks them up on
-// demand, through the server's monitoring API or package natsx.
-//
-// # The backlog of subscribers
-//
-// An event is queued once for each subscriber, so many slow subscribers could exhaust the node's memory even if each stays within
-// its own limit. Table.SendEvent therefore measures the unread bytes of all subscribers, and waits while they exceed
-// Table.BacklogMax. If waiting does not help, it closes the connections with the largest backlogs (backlog.go).
-// Table.WatchBacklog does the same for messages that cannot wait, such as replies.
-//
-// An event is never dropped to reduce the backlog. A subscriber that is too slow loses its connection, so it can tell that it may
-// have missed events. Decision 49 describes the delivery of events, and decision 42 the handling of overload.
-//
-// # Other files
-//
-//   - queues.go handles an event with more queue groups than fit on one protocol line.
-//   - silence.go finds dead connections, so that they do not count against a user's limit.
-//   - traffic.go reports the traffic of each connection.
-//   - gateways.go records which etcd gateways are connected, and which of them serve clients without a login.
 package connections
 
 import (
@@ -33,7 +11,6 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
-	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -41,8 +18,8 @@ import (
 
 // Table gives access to the connections of one server. Its methods may be called from any goroutine.
 type Table struct {
-	Owners     flowcontrol.Owners
-	Publishers *flowcontrol.Publishers
+	Owners     Owners
+	Publishers *Publishers
 	// BacklogMax bounds the total size of the messages that subscribers of events have not read yet: see SendEvent.
 	BacklogMax int64
 	// LargeReply is notified of a large reply. It makes WatchBacklog measure the subscribers' unread messages more often.
@@ -60,10 +37,10 @@ type Table struct {
 	waitEnded time.Time
 }
 
-// New returns the table of a server. plainBacklog returns the bytes of the waiting writes that have no reply subject.
-func New(srv *server.Server, plainBacklog func() int64) *Table {
+// NewTable returns the table of a server. plainBacklog returns the bytes of the waiting writes that have no reply subject.
+func NewTable(srv *server.Server, plainBacklog func() int64) *Table {
 	return &Table{
-		Publishers: flowcontrol.NewPublishers(localroute.QueueBytes(), plainBacklog),
+		Publishers: newPublishers(localroute.QueueBytes(), plainBacklog),
 		BacklogMax: debug.SetMemoryLimit(-1) / 3, LargeReply: wait.NewSignal(),
 		srv: srv, plainBacklog: plainBacklog,
 		gateways:     gatewaySet{addresses: map[uint64]string{}},

@@ -82,12 +82,12 @@ func (t *Table) CheckSilence(principal string) SilenceCheck {
 	return c
 }
 
-// unanswered maps the id of each pinged connection to a function that reports whether it has sent anything since the PING.
-type unanswered map[uint64]func() bool
+// unansweredPing maps the id of each pinged connection to a function that reports whether it has sent anything since the PING.
+type unansweredPing map[uint64]func() bool
 
 // ping sends a PING to the clients and leaf nodes of a principal. It leaves out clients that have just connected.
-func ping(srv *server.Server, principal string) unanswered {
-	waiting, options := unanswered{}, &server.ConnzOptions{Account: principal, Limit: math.MaxInt}
+func ping(srv *server.Server, principal string) unansweredPing {
+	waiting, options := unansweredPing{}, &server.ConnzOptions{Account: principal, Limit: math.MaxInt}
 	clients, err := srv.Connz(options)
 	if err != nil {
 		return waiting // Connz fails only for invalid options
@@ -109,7 +109,7 @@ func ping(srv *server.Server, principal string) unanswered {
 }
 
 // add requests a PING for a connection.
-func (u unanswered) add(c server.ClientAuthentication) {
+func (u unansweredPing) add(c server.ClientAuthentication) {
 	count := natsx.Counters(c)
 	before, _, _ := count()
 	natsx.RequestPing(c)
@@ -121,7 +121,7 @@ func (u unanswered) add(c server.ClientAuthentication) {
 
 // await waits up to the given time, and removes from u the connections that answer or close meanwhile. It adds up its own pauses
 // instead of reading the clock, so that a stall of this process does not count against the clients.
-func (u unanswered) await(srv *server.Server, within time.Duration) {
+func (u unansweredPing) await(srv *server.Server, within time.Duration) {
 	polls := wait.Backoff{First: wait.PauseMin, Max: wait.Tick}
 	for within > 0 && len(u) > 0 {
 		pause := min(polls.Next(), within)

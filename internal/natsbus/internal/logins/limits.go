@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
-	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -16,19 +16,19 @@ import (
 var errNodeFull = api.Errorf(api.KindOverloaded, "the node is near its limit of connections")
 
 // withinShare reports whether a new connection is within the share of the server's connections that its user or program may have
-// (see flowcontrol.Owners.Admit). If not, it queues an error message for the client. It also installs flow control on a client's
+// (see connections.Owners.Admit). If not, it queues an error message for the client. It also installs flow control on a client's
 // connection.
 func (l *Logins) withinShare(c server.ClientAuthentication, client accounts.Client, proof Credentials) bool {
 	if proof.Address == "pipe" { // an in-process connection uses no file descriptor
 		return true
 	}
-	owner, rank := flowcontrol.Owner{User: cmp.Or(proof.Proven, client.Name, client.Principal)}, flowcontrol.Ordinary
+	owner, rank := connections.Owner{User: cmp.Or(proof.Proven, client.Name, client.Principal)}, connections.Ordinary
 	if proof.Proven != "" {
-		rank = flowcontrol.Service
+		rank = connections.Service
 	} else if client.Administrator {
-		rank = flowcontrol.Administrator
+		rank = connections.Administrator
 	}
-	if accounts.Anonymous(client.Principal) || rank != flowcontrol.Ordinary {
+	if accounts.Anonymous(client.Principal) || rank != connections.Ordinary {
 		owner.Host, _, _ = net.SplitHostPort(proof.Address)
 		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
 	}

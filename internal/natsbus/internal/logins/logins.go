@@ -19,7 +19,6 @@ import (
 	"github.com/kvorum/kvorum/internal/natsbus/internal/accounts"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/connections"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/embedded"
-	"github.com/kvorum/kvorum/internal/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/leafs"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/internal/natsbus/internal/natsx"
@@ -44,7 +43,7 @@ type Config struct {
 type Logins struct {
 	Max         int    // the limit on the number of connections
 	Operator    string // the public key of a NATS operator that signs nothing
-	Uploads     *flowcontrol.Uploads
+	Uploads     *connections.Uploads
 	Leafs       *leafs.Guard       // set by SetServer
 	Connections *connections.Table // set by SetServer
 
@@ -84,7 +83,7 @@ func New(cfg Config, connectionsMax int) (*Logins, error) {
 		refused: map[uint64]*refused{}, own: map[uint64]bool{}, prepared: make(chan struct{}), Max: connectionsMax,
 		protectedLog: rate.Sometimes{Interval: time.Minute},
 	}
-	l.Uploads = flowcontrol.NewUploads(fair.UploadBytes(), l.backlog)
+	l.Uploads = connections.NewUploads(fair.UploadBytes(), l.backlog)
 	return l, err
 }
 
@@ -260,7 +259,7 @@ var _ embedded.Authenticator = (*Logins)(nil)
 // SetServer implements embedded.Authenticator.
 func (l *Logins) SetServer(srv *server.Server) {
 	l.srv = srv
-	l.Connections = connections.New(srv, l.PlainBacklog)
+	l.Connections = connections.NewTable(srv, l.PlainBacklog)
 	l.Leafs = leafs.NewGuard(srv)
 	l.refusals.Logger, l.refusals.srv = &inboxGuard{l.Leafs, l}, srv
 	natsx.SetLogger(srv, &l.refusals)

@@ -93,7 +93,7 @@ func (r *readProbe) before(m Partial) (bytesMax int) {
 	return probeReadBytes
 }
 
-// checkReads verifies the information that InterceptReads gives to flowcontrol.Uploads and flowcontrol.Publishers.
+// checkReads verifies the information that InterceptReads gives to connections.Uploads and connections.Publishers.
 func (p *prober) checkReads(port int) error {
 	reads := new(readProbe)
 	p.reads.Store(reads)

@@ -16,7 +16,7 @@
 // attempt may have taken effect and no later attempt reveals whether it did, the error is a timeout.
 //
 // Each Conn also monitors its connection in the background. link.go pings the server, and reconnects if no bytes are transferred,
-// as counted by socket.go. pool.go learns the addresses of the cluster's members, and package failover moves the connection away
+// as counted by socket.go. pool.go learns the addresses of the cluster's members, and failover.go moves the connection away
 // from a node without a leader.
 package transport
 

@@ -11,7 +11,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/client/internal/failover"
 	"github.com/kvorum/kvorum/libs/shared/retry"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 )
@@ -144,13 +143,13 @@ func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Du
 	}
 	direct := cfg.Prefix.Text == "" // with a subject prefix, the servers belong to a NATS hub and are not nodes
 	var d *dialer
-	var monitor *failover.Monitor
+	var monitor *failoverMonitor
 	if cfg.Node == nil {
 		d = newDialer(roundTrip, "")
 		d.suspended.Store(background)
 		options = append(options, d.install)
 		if direct {
-			monitor = failover.New()
+			monitor = newFailoverMonitor()
 			options = append(options, monitor.Option)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/libs/client/internal/failover"
 	"github.com/kvorum/kvorum/libs/shared/retry"
 )
 
@@ -32,8 +31,8 @@ const (
 // the server stops responding.
 type link struct {
 	nc       *nats.Conn
-	dialer   *dialer           // nil if the connection is the caller's, or within this process
-	failover *failover.Monitor // nil if the connection is not moved off a partitioned node
+	dialer   *dialer          // nil if the connection is the caller's, or within this process
+	failover *failoverMonitor // nil if the connection is not moved off a partitioned node
 	events   chan nats.Status
 	closed   context.Context // ends when the client is closed
 	finish   context.CancelFunc
@@ -51,7 +50,7 @@ type link struct {
 	pinging  bool
 }
 
-func newLink(nc *nats.Conn, d *dialer, f *failover.Monitor) *link {
+func newLink(nc *nats.Conn, d *dialer, f *failoverMonitor) *link {
 	l := &link{nc: nc, dialer: d, failover: f, events: nc.StatusChanged(nats.RECONNECTING, nats.CLOSED)}
 	l.closed, l.finish = context.WithCancel(context.Background())
 	l.ctx, l.cancel = context.WithCancel(l.closed)

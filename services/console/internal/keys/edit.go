@@ -6,9 +6,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/internal/input/syntax"
-	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -155,7 +154,7 @@ func (e *edit) review(v *page.Visit) error {
 		e.Lease = 0
 	}
 	diff := display.Compare(e.Key, before, append([]byte{}, e.Value...))
-	ttl, _ := moment.ParseDuration(e.TTL) // edit.read has validated e.TTL
+	ttl, _ := input.ParseDuration(e.TTL) // edit.read has validated e.TTL
 	e.Diff, e.Unsaved = &diff, !diff.Same || ttl != kv.TTL
 	if was, will := display.Expiry(kv.Lease, kv.TTL), display.Expiry(e.Lease, ttl); was != will || e.Lease != leased {
 		e.Expiry = "The key will have " + will + "."
@@ -166,7 +165,7 @@ func (e *edit) review(v *page.Visit) error {
 	e.Wrong = display.InvalidValue(syntax.CheckEdit(e.Key, before, e.Value))
 	e.Invalid = e.Wrong != ""
 	if before == nil {
-		e.Warning = cmp.Or(e.nameWarning(), userinput.KeyWarning(e.Key))
+		e.Warning = cmp.Or(e.nameWarning(), input.KeyWarning(e.Key))
 	}
 	if e.Bucket, err = bucketNote(v, e.Key, len(e.Value), e.Lease != 0 || ttl != 0); err != nil {
 		return err
@@ -203,7 +202,7 @@ func (e *edit) save(v *page.Visit) error {
 
 // write puts the key's new value. A put also replaces the lease or time to live, so write sets those again.
 func (e *edit) write(v *page.Visit) error {
-	ttl, _ := moment.ParseDuration(e.TTL) // edit.read has validated e.TTL
+	ttl, _ := input.ParseDuration(e.TTL) // edit.read has validated e.TTL
 	opts := []client.WriteOption{client.MsgID(e.ID)}
 	if !e.force {
 		opts = append(opts, client.IfRevision(e.Revision))

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
@@ -67,7 +67,7 @@ func (e *edit) read(form url.Values) (wrong string) {
 		return "Note: " + page.Cause(err) + "."
 	}
 	if e.TTL != "" {
-		if ttl, err := moment.ParseDuration(e.TTL); err != nil || !page.IsTTL(ttl) {
+		if ttl, err := input.ParseDuration(e.TTL); err != nil || !page.IsTTL(ttl) {
 			return "Time to live: " + page.TTLAdvice + "."
 		}
 	}

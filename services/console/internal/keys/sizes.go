@@ -3,7 +3,7 @@ package keys
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/admin/sizes"
+	"github.com/kvorum/kvorum/internal/admin"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -27,7 +27,7 @@ func (l *listing) measure(ctx context.Context, c *client.Client) {
 		return
 	}
 	req := &kvpb.SizesRequest{Prefix: []byte(l.Prefix), Depth: 1, From: []byte(folders[0].Key)}
-	for e, err := range sizes.Scan(ctx, c, req) {
+	for e, err := range admin.ScanSizes(ctx, c, req) {
 		name := string(e.GetName())
 		for len(folders) > 0 && folders[0].Key <= name {
 			if folders[0].Key == name {

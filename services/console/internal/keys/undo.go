@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/admin/changeset"
-	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -38,7 +38,7 @@ var UndoForm = page.Form{
 // undo restores a key or prefix to an earlier moment, or reverts one revision.
 type undo struct {
 	span        client.Span
-	then        moment.Moment
+	then        input.Moment
 	onlyDeleted bool // keys that exist are neither overwritten nor deleted
 	onlyNext    bool // only the one revision that follows the field then is reverted
 	resume      bool // with onlyNext, keys that already have their earlier state are no conflict

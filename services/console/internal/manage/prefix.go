@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/kvorum/kvorum/internal/admin/prefixrule"
-	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/admin"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/services/console/internal/page"
 )
 
@@ -24,9 +24,9 @@ func checkPrefix(f *page.FormView, field string) {
 	if !f.Posted || f.Has(literalField.Name) {
 		return
 	}
-	refusal, refused := errors.AsType[*prefixrule.Error](prefixrule.Check(prefix))
+	refusal, refused := errors.AsType[*admin.PrefixError](admin.CheckPrefix(prefix))
 	if !refused {
-		f.Warn(userinput.KeyWarning(prefix))
+		f.Warn(input.KeyWarning(prefix))
 		return
 	}
 	way := fmt.Sprintf("If you mean that, select %q", literalLabel)

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/kvorum/kvorum/internal/admin/prefixrule"
-	"github.com/kvorum/kvorum/internal/admin/purge"
+	"github.com/kvorum/kvorum/internal/admin"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
@@ -27,7 +26,7 @@ func loadPurge(v *page.Visit, f *page.FormView) error {
 	}
 	ctx, cancel := v.Prolonged()
 	defer cancel()
-	plan, err := purge.Prepare(ctx, v.Client, keys)
+	plan, err := admin.PreparePurge(ctx, v.Client, keys)
 	if err != nil || plan.Last == (api.Position{}) {
 		return cmp.Or(err, page.NotFound("No versions are stored."))
 	}
@@ -51,7 +50,7 @@ func purgedKeys(v *page.Visit, f *page.FormView) (client.Span, error) {
 	if !v.R.URL.Query().Has("prefix") {
 		return client.Span{}, page.BadRequest("The URL is missing a key or prefix.")
 	}
-	if prefixrule.Check(f.Subject) == nil {
+	if admin.CheckPrefix(f.Subject) == nil {
 		f.Omit(literalField.Name)
 	} else {
 		checkPrefix(f, prefixField.Name)
@@ -60,12 +59,12 @@ func purgedKeys(v *page.Visit, f *page.FormView) (client.Span, error) {
 	return client.Prefix(f.Subject), err
 }
 
-func commitPurge(v *page.Visit, f *page.FormView, plan *purge.Plan) error {
+func commitPurge(v *page.Visit, f *page.FormView, plan *admin.PurgePlan) error {
 	ctx, cancel := v.Prolonged()
 	defer cancel()
 	r, err := plan.Commit(ctx, v.Client, f.Has(compactField.Name) && !plan.Hides)
 	switch {
-	case errors.Is(err, purge.ErrNeedsCompaction):
+	case errors.Is(err, admin.ErrNeedsCompaction):
 		return &page.Error{
 			Status: http.StatusConflict, Title: "Nothing was purged", Lasts: true,
 			Text: `Earlier values would stay readable in the history. To remove them, select "` + compactField.Label + `".`,

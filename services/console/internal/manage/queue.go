@@ -11,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
 	"github.com/kvorum/kvorum/libs/shared/lockkey"
-	"github.com/kvorum/kvorum/libs/shared/slots"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
 )
@@ -94,7 +93,7 @@ func (l *lockView) read(v *page.Visit, leases map[int64]client.Lease) error {
 	slices.SortStableFunc(kvs, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
 	l.More = len(kvs) > page.EntriesMax
 	for i, kv := range kvs[:min(len(kvs), page.EntriesMax)] {
-		l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value), i < slots.Limit(l.Name, kv.Value)})
+		l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value), i < lockkey.SemaphoreLimit(l.Name, kv.Value)})
 	}
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/admin/sizes"
+	"github.com/kvorum/kvorum/internal/admin"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
@@ -24,7 +24,7 @@ func QuotasTable(v *page.Visit, r *page.Rights) (*page.Table, error) {
 	var exceeded []string
 	for _, q := range quotas {
 		row, source := page.Row{Link: page.Href("/keys", "prefix", q.Prefix), Cells: []page.Cell{{q.Prefix}}}, "quota"
-		for _, text := range sizes.QuotaUsage(q, display.Size, display.Count) {
+		for _, text := range admin.QuotaUsage(q, display.Size, display.Count) {
 			row.Cells = append(row.Cells, page.Cell{text})
 		}
 		if q.Bucket {
@@ -55,7 +55,7 @@ func loadQuota(v *page.Visit, f *page.FormView) (*client.QuotaAmounts, error) {
 	quotas, err := v.Quotas(v.Ctx)
 	for _, q := range quotas {
 		if f.Has("prefix") && q.Prefix == f.Get("prefix") && !q.Bucket {
-			for i, text := range sizes.QuotaUsage(q, display.Size, display.Count) {
+			for i, text := range admin.QuotaUsage(q, display.Size, display.Count) {
 				f.Figure(quotaColumns[i].Name, text)
 			}
 			return &q.Limit, nil

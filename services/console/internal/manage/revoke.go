@@ -8,7 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/shared/slots"
+	"github.com/kvorum/kvorum/libs/shared/lockkey"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 	"github.com/kvorum/kvorum/services/console/internal/page"
 )
@@ -55,7 +55,7 @@ var ReleaseForm = page.Form{
 		c := lock.Queue[i]
 		var holders []contender
 		if !c.Holds {
-			holders = lock.Queue[:min(slots.Limit(lock.Name, c.Value), api.MaxTxnOps-1)]
+			holders = lock.Queue[:min(lockkey.SemaphoreLimit(lock.Name, c.Value), api.MaxTxnOps-1)]
 			f.Title, f.Text, f.Button = "Remove this waiter?", "It loses its place in the queue. Its lease stays.", "Remove waiter"
 		}
 		if lock.Incomplete {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -100,7 +100,7 @@ func loadRole(v *page.Visit, f *page.FormView) (*kvpb.Role, error) {
 }
 
 var AddRoleForm = page.Form{
-	Title: "New role", Text: "Next, grant it access to keys.", Button: "Create role", Back: "/roles", Fields: []page.Field{{Name: "name", Label: "Name", Warning: userinput.NameWarning}},
+	Title: "New role", Text: "Next, grant it access to keys.", Button: "Create role", Back: "/roles", Fields: []page.Field{{Name: "name", Label: "Name", Warning: input.NameWarning}},
 	Load: func(v *page.Visit, f *page.FormView) error {
 		f.Confirm(func() error {
 			err := changeUsers(v, f, client.AddRole(f.Get("name")))
@@ -146,7 +146,7 @@ var GrantForm = page.Form{
 		{Name: "access", Label: "Access", Type: page.FieldOneOf, Options: accessNames},
 		{Name: "match", Label: "To", Type: page.FieldOneOf, Options: []string{matchPrefix, matchKey, matchRange, matchAll}},
 		{Name: "key", Label: "Prefix or key", Hint: "For example, /app/. For a range, its first key."},
-		{Name: "end", Label: "End of the range", Hint: "Exclusive.", Warning: userinput.SelectionWarning},
+		{Name: "end", Label: "End of the range", Hint: "Exclusive.", Warning: input.SelectionWarning},
 		{Name: literalField.Name, Label: literalLabel + ", or let the range have no end", Type: page.FieldCheckbox},
 	},
 	Load: func(v *page.Visit, f *page.FormView) error {
@@ -187,7 +187,7 @@ func checkGrant(f *page.FormView) {
 	case match == matchRange && f.Get("end") == "" && !f.Has(literalField.Name):
 		f.Refuse(f.FieldError("end", "without it, the range has all keys from %q on. Enter it, or select the checkbox below it", key))
 	default:
-		f.Warn(userinput.SelectionWarning(key))
+		f.Warn(input.SelectionWarning(key))
 		if match == matchKey && strings.HasSuffix(key, "/") {
 			f.Warn(fmt.Sprintf("%q is a single key here: select %q for all keys that begin with it", key, matchPrefix))
 		}

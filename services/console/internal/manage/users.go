@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -140,7 +140,7 @@ func changeUsers(v *page.Visit, f *page.FormView, changes ...*client.AuthChange)
 
 var AddUserForm = page.Form{
 	Title: "New user", Button: "Create user", Back: "/users",
-	Fields: slices.Concat([]page.Field{{Name: "name", Label: "Name", Warning: userinput.NameWarning}}, loginFields, []page.Field{rolesField}),
+	Fields: slices.Concat([]page.Field{{Name: "name", Label: "Name", Warning: input.NameWarning}}, loginFields, []page.Field{rolesField}),
 	Load: func(v *page.Visit, f *page.FormView) error {
 		f.Confirm(func() error {
 			l, err := readLogin(f, f.Get("name"))

@@ -10,8 +10,7 @@ import (
 	"time"
 	_ "time/tzdata" // the browser names its zone, and a container may have no zone files
 
-	"github.com/kvorum/kvorum/internal/input/moment"
-	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -50,11 +49,11 @@ func (f *FormView) Require(valid bool, name, format string, args ...any) {
 	}
 }
 
-func (f *FormView) Number(name string) int64 { return parsed(f, name, userinput.ParseCount) }
+func (f *FormView) Number(name string) int64 { return parsed(f, name, input.ParseCount) }
 
 func (f *FormView) Duration(name string) time.Duration {
 	return parsed(f, name, func(text string) (time.Duration, error) {
-		d, err := moment.ParseDuration(text)
+		d, err := input.ParseDuration(text)
 		if d%time.Millisecond != 0 {
 			return 0, fmt.Errorf("%q is not a whole number of milliseconds", text)
 		}
@@ -72,8 +71,8 @@ func IsTTL(d time.Duration) bool {
 
 func (f *FormView) Size(name string) int64 {
 	return parsed(f, name, func(text string) (int64, error) {
-		n, err := userinput.ParseSize(text)
-		if ambiguous, ok := errors.AsType[*userinput.AmbiguousError](err); ok {
+		n, err := input.ParseSize(text)
+		if ambiguous, ok := errors.AsType[*input.AmbiguousSizeError](err); ok {
 			n, err = ambiguous.Bytes, nil
 			f.Warn(fmt.Sprintf("%q is read as %s: for decimals, use a point", text, strings.Replace(text, ",", "", 1)))
 		}
@@ -85,9 +84,9 @@ func (f *FormView) Size(name string) int64 {
 }
 
 // Moment parses a field with a revision, or with a time in the browser's zone.
-func (f *FormView) Moment(name string, now time.Time) (moment.Moment, error) {
+func (f *FormView) Moment(name string, now time.Time) (input.Moment, error) {
 	text := strings.TrimSpace(f.Get(name))
-	if revision, err := userinput.ParseCount(strings.ReplaceAll(text, "\u2009", "")); err == nil { // pages separate thousands with thin spaces
+	if revision, err := input.ParseCount(strings.ReplaceAll(text, "\u2009", "")); err == nil { // pages separate thousands with thin spaces
 		text = strconv.FormatInt(revision, 10)
 	}
 	zone, err := time.LoadLocation(f.Get(ZoneField.Name))
@@ -95,14 +94,14 @@ func (f *FormView) Moment(name string, now time.Time) (moment.Moment, error) {
 		zone = time.UTC
 		f.Notes = append(f.Notes, "The console does not know your browser's time zone, so a time without an offset is in UTC.")
 	}
-	m, err := moment.Parse(text, now.In(zone))
+	m, err := input.ParseMoment(text, now.In(zone))
 	if err != nil {
 		return m, f.FieldError(name, "%v", err)
 	}
 	return m, nil
 }
 
-// Warn adds a warning of package userinput, if there is one.
+// Warn adds a warning of package input, if there is one.
 func (f *FormView) Warn(warning string) {
 	if warning != "" {
 		f.Warnings = append(f.Warnings, warning+".")
@@ -134,7 +133,7 @@ func DurationField(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}
-	return moment.FormatDuration(d)
+	return input.FormatDuration(d)
 }
 
 func SizeField(n int64) string {

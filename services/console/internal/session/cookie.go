@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/kvorum/kvorum/internal/svc/protected"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -31,7 +31,7 @@ func KeyOf(r *http.Request) string {
 // AdmitsAnonymous reports whether a request needs no login while the cluster has no authentication. A request that a proxy has
 // forwarded counts as one from another machine, so it needs a client certificate for that.
 func (vs *Visitors) AdmitsAnonymous(r *http.Request) bool {
-	return vs.Anonymous && (!protected.Forwarded(r.Header.Values) || r.TLS != nil && len(r.TLS.VerifiedChains) > 0)
+	return vs.Anonymous && (!svc.IsForwarded(r.Header.Values) || r.TLS != nil && len(r.TLS.VerifiedChains) > 0)
 }
 
 // Of returns the visitor who has sent a request.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/svc/hubflags"
+	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/console/internal/health"
@@ -68,7 +68,7 @@ type Visitors struct {
 	// Anonymous admits visitors without a login while the cluster has no authentication.
 	Anonymous bool
 	// Hub says whether Connect leads to a NATS hub, and with which credentials.
-	Hub hubflags.Options
+	Hub svc.HubOptions
 
 	sessions sessions[*Visitor]
 

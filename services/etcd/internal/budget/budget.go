@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
@@ -63,7 +63,7 @@ func New(memory int64, patience time.Duration) *Budget {
 // MemoryBytes is the hard memory limit, if that is known.
 func MemoryBytes() int64 {
 	root, least := os.DirFS("/"), uint64(math.MaxInt64)
-	for _, n := range []uint64{hostmem.ContainerBytes(root), hostmem.MachineBytes(root)} {
+	for _, n := range []uint64{resources.ContainerMemoryBytes(root), resources.MachineMemoryBytes(root)} {
 		if n > 0 {
 			least = min(least, n)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // rangeBytesMax bounds the keys and values in one response to Range. Such a response holds the whole range, without pagination.
@@ -53,7 +53,7 @@ func (s *Server) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeRes
 
 // Pages reads a range page by page, all as of the revision of the first one.
 type Pages struct {
-	store *store.Store
+	store *upstream.Store
 	next  *kvpb.RangeRequest
 	left  int64 // how many keys the limit still allows
 
@@ -66,7 +66,7 @@ type Pages struct {
 }
 
 // ReadPages returns a reader for a range. If first is positive, the first page has at most that many keys.
-func ReadPages(st *store.Store, r *kvpb.RangeRequest, first int64) *Pages {
+func ReadPages(st *upstream.Store, r *kvpb.RangeRequest, first int64) *Pages {
 	p := &Pages{store: st, next: r, left: cmp.Or(r.Limit, math.MaxInt64)}
 	if first > 0 {
 		r.Limit = min(first, p.left)

@@ -1,7 +1,7 @@
 // Package kv implements etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
 //
 // Each handler validates its request as etcd does, converts it to Kvorum's protocol (package convert), and sends it to the nodes
-// through a store.Store. The Store builds the response header. It also ensures that a read of the current state, even a
+// through a upstream.Store. The Store builds the response header. It also ensures that a read of the current state, even a
 // serializable one, is not older than any response that this gateway gave before the read began. This package keeps no state
 // between calls, and the nodes authorize every request.
 //
@@ -32,12 +32,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/subject"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
-	"github.com/kvorum/kvorum/services/etcd/internal/store"
+	"github.com/kvorum/kvorum/services/etcd/internal/upstream"
 )
 
 // Server is the KV service.
 type Server struct {
-	Store *store.Store
+	Store *upstream.Store
 	pb.UnimplementedKVServer
 }
 
@@ -138,7 +138,7 @@ func (s *Server) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	case err == nil:
 		to = convert.TxnResponse(r, resp)
 	case readOnly:
-		err = store.ReadError(err)
+		err = upstream.ReadError(err)
 	}
 	if err != nil {
 		return nil, convert.Error(ctx, err)

@@ -12,8 +12,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/natskv/internal/events"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 // These errors are the causes with which a consumer ends without a fault.
@@ -50,7 +48,7 @@ type consumer struct {
 	incarnation string
 	configBytes int
 	// inbox is where a push consumer delivers. Its subject is empty for a pull consumer.
-	inbox   failover.Inbox
+	inbox   announcedInbox
 	created time.Time
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -78,7 +76,7 @@ type consumer struct {
 	// replay is the state of reading entries from the store. It is nil while the consumer reads the recent entries in memory
 	// (window) instead.
 	replay *replay
-	window *events.Subscription
+	window *Subscription
 	// Pull requests are numbered in the order of their arrival. servablePull is the number of the newest pull that may get the
 	// entries that were read last. livePull is the number of the newest pull that may get recent entries from memory (window).
 	// Invariant: livePull <= servablePull <= pullsSeen. pull.go explains why later pulls must wait.
@@ -113,8 +111,8 @@ type consumer struct {
 }
 
 // asWatch describes an ordered consumer to the other nodes.
-func (c *consumer) asWatch() failover.Watch {
-	return failover.Watch{Inbox: c.inbox, Bucket: c.id.Bucket, Consumer: c.id.Name}
+func (c *consumer) asWatch() announcedWatch {
+	return announcedWatch{announcedInbox: c.inbox, Bucket: c.id.Bucket, Consumer: c.id.Name}
 }
 
 // run is the consumer's goroutine. It calls created exactly once.
@@ -197,7 +195,7 @@ func (c *consumer) serve() error {
 }
 
 // checkAccess fails if the user may no longer read the keys, or the bucket is gone. It is called before each batch of deliveries,
-// because the recent entries in memory (events.Window) are shared by all users, without any check of permissions.
+// because the recent entries in memory (Window) are shared by all users, without any check of permissions.
 func (c *consumer) checkAccess() error {
 	if !c.started.Load() {
 		return nil

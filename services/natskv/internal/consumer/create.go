@@ -16,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 // importedReply is the prefix of the reply subject of a request that has passed through a service import between NATS accounts.
@@ -65,7 +64,7 @@ func (s *Set) Create(id ID, sender fair.Sender, reply string, body []byte, creat
 		identity:    digestOf(id.Account, fair.Inbox(reply), fmt.Sprint(filters, config.HeadersOnly)),
 		incarnation: nuid.Next(),
 		configBytes: len(body),
-		inbox:       failover.Inbox{Account: id.Account, Subject: config.DeliverSubject},
+		inbox:       announcedInbox{Account: id.Account, Subject: config.DeliverSubject},
 		created:     time.Now(),
 		woken:       wait.NewSignal(),
 		starting:    make(chan struct{}),

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// liveBatch is how many recent entries a consumer takes from memory (events.Window) at once.
+	// liveBatch is how many recent entries a consumer takes from memory (Window) at once.
 	liveBatch = 64
 	// unlimited stands for any number of entries.
 	unlimited = -1
@@ -41,7 +41,7 @@ func (c *consumer) deliver() (more bool, err error) {
 	return c.deliverFromWindow()
 }
 
-// deliverFromWindow sends the next of the recent entries in memory (events.Window). If only the store can tell which entries
+// deliverFromWindow sends the next of the recent entries in memory (Window). If only the store can tell which entries
 // follow, it switches the consumer to reading the store instead.
 func (c *consumer) deliverFromWindow() (more bool, err error) {
 	if c.batch == nil {

@@ -14,7 +14,7 @@
 //   - An ordered consumer is a push consumer whose client checks the count in each message, and
 //     replaces the consumer after a gap. A watch is one. The server uses that to reset a watch.
 //   - An acknowledged consumer sends an entry again until its client acknowledges it (unacked.go, ack.go).
-//   - The window (package events) has the newest entries in memory, until all consumers have read them.
+//   - The window (window.go) has the newest entries in memory, until all consumers have read them.
 //     A replay reads entries from the store instead, page by page (replay.go).
 //
 // # The life of a watch

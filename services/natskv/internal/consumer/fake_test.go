@@ -24,7 +24,6 @@ import (
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/position"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
-	"github.com/kvorum/kvorum/services/natskv/internal/events"
 )
 
 const (
@@ -63,7 +62,7 @@ type fakeNode struct {
 func withNode(t *testing.T, test func(*testing.T, *fakeNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{t: t, revision: 1, purgedAt: map[*kvpb.Event]int64{}, written: make(chan struct{}), bucketID: 1, pageSize: fakePage}
-		window := events.New(fakeWindowBytes, func() int64 {
+		window := NewWindow(fakeWindowBytes, func() int64 {
 			_, revision := n.BucketID("b")
 			return revision
 		}, func() int64 { return 0 })

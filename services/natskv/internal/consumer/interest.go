@@ -6,7 +6,6 @@ import (
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 // Interest is called when a subject gets its first subscriber on this server, or loses its last one. An ordered consumer (the
@@ -20,7 +19,7 @@ func (s *Set) Interest(account, subject string, present bool) {
 	if !natsbus.ValidInbox(account, subject) {
 		return
 	}
-	inbox := failover.Inbox{Account: account, Subject: subject}
+	inbox := announcedInbox{Account: account, Subject: subject}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if present {
@@ -41,7 +40,7 @@ func (s *Set) Interest(account, subject string, present bool) {
 	}
 }
 
-func (s *Set) subscribed(inbox failover.Inbox) bool {
+func (s *Set) subscribed(inbox announcedInbox) bool {
 	_, ok := s.interest.Load(inbox)
 	return ok
 }
@@ -49,7 +48,7 @@ func (s *Set) subscribed(inbox failover.Inbox) bool {
 // resetOrphan is called for a subscribed inbox without a consumer. If the inbox belongs to a watch that has lost its consumer,
 // here or on another node, resetOrphan makes the client create a new consumer. The client would otherwise wait until it has
 // missed several heartbeats. s.mu is locked.
-func (s *Set) resetOrphan(inbox failover.Inbox) {
+func (s *Set) resetOrphan(inbox announcedInbox) {
 	w, known := s.directory.Take(inbox)
 	if known {
 		s.reset(w)
@@ -61,7 +60,7 @@ const wrongSequence = 1 << 50
 
 // reset makes a client replace its ordered consumer. It sends an empty entry with a wrong consumer sequence,
 // which clients discard and take for a gap. A heartbeat with that sequence would not work for all clients.
-func (s *Set) reset(w failover.Watch) {
+func (s *Set) reset(w announcedWatch) {
 	s.Stats.Resets.Add(1)
 	s.Route.Send(&natsbus.Outgoing{
 		Account: w.Account, Inbox: w.Subject, Subject: keymap.SubjectPrefix + w.Bucket,

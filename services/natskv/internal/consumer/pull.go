@@ -7,7 +7,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 // A pull request must not get an entry that was purged before the pull arrived. But purges do not remove entries from the recent
@@ -82,7 +81,7 @@ func (c *consumer) beginRead() {
 	c.servablePull = c.pullsSeen
 }
 
-// beginLive is called before a read of the recent entries in memory (events.Window), and reports whether the first waiting pull
+// beginLive is called before a read of the recent entries in memory (Window), and reports whether the first waiting pull
 // may get entries from there. It may only if the pull was already waiting when those entries were written.
 func (c *consumer) beginLive() bool {
 	c.mu.Lock()
@@ -92,7 +91,7 @@ func (c *consumer) beginLive() bool {
 }
 
 func (c *consumer) subscribed(inbox string) bool {
-	return c.set.subscribed(failover.Inbox{Account: c.id.Account, Subject: inbox})
+	return c.set.subscribed(announcedInbox{Account: c.id.Account, Subject: inbox})
 }
 
 // abandoned reports whether the client of a pull has unsubscribed.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 const (
@@ -23,7 +22,7 @@ const (
 type replyInboxes struct {
 	mu sync.Mutex
 	// ids has the IDs for each account and prefix. It stores no empty set.
-	ids map[failover.Inbox]map[string]bool
+	ids map[announcedInbox]map[string]bool
 }
 
 // change records that the subscription to inbox + ".*" has begun or ended.
@@ -32,7 +31,7 @@ func (r *replyInboxes) change(account, inbox string, present bool) {
 	if !ok || strings.HasPrefix(inbox, defaultInbox) {
 		return
 	}
-	key := failover.Inbox{Account: account, Subject: prefix}
+	key := announcedInbox{Account: account, Subject: prefix}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !present {
@@ -49,7 +48,7 @@ func (r *replyInboxes) change(account, inbox string, present bool) {
 }
 
 // covers reports whether some client gets its replies under a prefix of the inbox.
-func (r *replyInboxes) covers(inbox failover.Inbox) bool {
+func (r *replyInboxes) covers(inbox announcedInbox) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for more := true; more; inbox.Subject, _, more = strings.CutLast(inbox.Subject, ".") {

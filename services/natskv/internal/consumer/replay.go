@@ -31,7 +31,7 @@ const (
 //	after 0, newest, and count   3 and 5; more; revision 9; 3     3 (2 pending), 5 (1 pending)
 //	after 5, as of revision 9    8                                8 (0 pending)
 //
-// The consumer then continues with the recent entries in memory (events.Window) after revision 9. Clients take a delivery with 0
+// The consumer then continues with the recent entries in memory (Window) after revision 9. Clients take a delivery with 0
 // pending for the end of the initial values. So the last delivery of the replay must say 0, and no earlier delivery may.
 type replay struct {
 	// lastOnly selects only the last entry of each key. It can be set only in a consumer's first replay.
@@ -198,7 +198,7 @@ func (c *consumer) sendPage(p page) error {
 }
 
 // endReplay is called when all entries up to a revision have been read from the store and sent. The consumer then continues with
-// the recent entries in memory (events.Window).
+// the recent entries in memory (Window).
 func (c *consumer) endReplay(revision int64) {
 	end := api.End(revision)
 	if end.After(c.after) {

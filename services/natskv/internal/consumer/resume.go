@@ -10,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 const (
@@ -64,7 +63,7 @@ type cursor struct {
 	// the field to. confirmBy is zero if there is no such time.
 	confirmBy time.Time
 	// inbox is the reply subject of the pull that got the last entry.
-	inbox  failover.Inbox
+	inbox  announcedInbox
 	used   time.Time
 	sender fair.Sender
 }
@@ -85,7 +84,7 @@ type cursors struct {
 	mu     sync.Mutex
 	byKey  map[cursorKey]*cursor
 	// byInbox finds a cursor by its inbox.
-	byInbox map[failover.Inbox]cursorKey
+	byInbox map[announcedInbox]cursorKey
 }
 
 // cursorKey returns the key of the consumer's cursor. It returns false if the consumer cannot be one of the series that nats.go
@@ -141,7 +140,7 @@ func (cs *cursors) forget(key cursorKey) {
 }
 
 // subscribed forgets the cursor of an inbox that gets a subscriber again, which means that its client has reconnected.
-func (cs *cursors) subscribed(inbox failover.Inbox) {
+func (cs *cursors) subscribed(inbox announcedInbox) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	key, ok := cs.byInbox[inbox]
@@ -179,7 +178,7 @@ func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	if sentBefore {
 		c.cursor.from = here
 	}
-	next := cursor{from: c.cursor.from, to: here, inbox: failover.Inbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now(), sender: c.sender}
+	next := cursor{from: c.cursor.from, to: here, inbox: announcedInbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now(), sender: c.sender}
 	if p.subscribed && p.Batch == 1 { // the entry completes the pull
 		// The client started its timeout before this node received the pull. Allow half of the timeout for that delay.
 		next.confirmBy = p.received.Add(p.timeout() / 2)

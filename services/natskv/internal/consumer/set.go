@@ -18,8 +18,6 @@ import (
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
-	"github.com/kvorum/kvorum/services/natskv/internal/events"
-	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
 const (
@@ -70,7 +68,7 @@ type Options struct {
 	Node   Node
 	Route  Route
 	Store  Store
-	Window *events.Window
+	Window *Window
 	Stats  *Stats
 	// Internal is the connection to the other nodes, which know this one as NodeName.
 	Internal *nats.Conn
@@ -94,7 +92,7 @@ var errNotFound = jsapi.ConsumerNotFound.Errorf("consumer not found")
 type Set struct {
 	Options
 	ctx       context.Context
-	directory *failover.Directory
+	directory *inboxDirectory
 	// running counts the set's goroutines. Consumers and requests add to it only while they hold mu, and only before ctx has
 	// ended.
 	running sync.WaitGroup
@@ -104,7 +102,7 @@ type Set struct {
 	pages        *fair.Semaphore
 	unackedBytes *fair.Pool
 	waiting      *fair.Pool
-	// interest has a key for each failover.Inbox with a subscription on this server. It is changed only under mu, but consumers
+	// interest has a key for each announcedInbox with a subscription on this server. It is changed only under mu, but consumers
 	// read it without holding mu.
 	interest     sync.Map
 	replyInboxes replyInboxes
@@ -115,7 +113,7 @@ type Set struct {
 	// byInbox has the push consumers among them. overLimit counts, by account, the consumers that run above their user's limit of
 	// watches. The maps store no count of 0.
 	byID      map[ID]*consumer
-	byInbox   map[failover.Inbox]*consumer
+	byInbox   map[announcedInbox]*consumer
 	usage     usages
 	byBucket  map[string]int
 	overLimit map[string]int
@@ -130,13 +128,13 @@ func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
 		Options:      o,
 		ctx:          ctx,
-		replyInboxes: replyInboxes{ids: map[failover.Inbox]map[string]bool{}},
-		cursors:      cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
+		replyInboxes: replyInboxes{ids: map[announcedInbox]map[string]bool{}},
+		cursors:      cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[announcedInbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
 		pages:        fair.NewSemaphore(pagesMax),
 		unackedBytes: fair.NewPool(unackedBytesPerNode),
 		waiting:      fair.NewPool(MaxPerNode),
 		byID:         map[ID]*consumer{},
-		byInbox:      map[failover.Inbox]*consumer{},
+		byInbox:      map[announcedInbox]*consumer{},
 		usage:        newUsages(),
 		byBucket:     map[string]int{},
 		overLimit:    map[string]int{},
@@ -144,11 +142,11 @@ func NewSet(ctx context.Context, o Options) *Set {
 		failures:     fair.NewPool(MaxPerNode),
 	}
 	// After a restart, a client may reconnect before the other nodes have told this node which watches it had.
-	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
+	s.directory = newInboxDirectory(o.Internal, o.NodeName, func(w announcedWatch) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.subscribed(w.Inbox) && s.byInbox[w.Inbox] == nil {
-			s.resetOrphan(w.Inbox)
+		if s.subscribed(w.announcedInbox) && s.byInbox[w.announcedInbox] == nil {
+			s.resetOrphan(w.announcedInbox)
 		}
 	})
 	return s

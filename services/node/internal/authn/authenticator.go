@@ -1,5 +1,3 @@
-// Package authn authenticates connections and requests, and closes connections whose rights
-// have been revoked. Authorization is decided in internal/core/auth.
 package authn
 
 import (

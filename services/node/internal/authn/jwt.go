@@ -16,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/node/internal/jwtkey"
 )
 
 // JWT signs and verifies JSON Web Tokens with etcd's claims, so that other programs can read
@@ -36,7 +35,7 @@ type jwtClaims struct {
 
 // ReadJWT reads a private key, a public key, a certificate or a shared secret.
 func ReadJWT(path string) (*JWT, error) {
-	key, err := jwtkey.Read(path)
+	key, err := readJWTKey(path)
 	if err != nil {
 		return nil, fmt.Errorf("--jwt-key-file %s: %w", path, err)
 	}

@@ -11,12 +11,11 @@ import (
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
 const (
 	// tokenIssuer is the iss claim of the JWTs that nodes issue.
-	tokenIssuer = issuers.Own
+	tokenIssuer = ownIssuer
 	// sessionOffset, in seconds, is added to the expiry of a client's token to make the session token that a gateway uses on the
 	// client's behalf. A session token thus has the format of an ordinary token, so nodes of earlier releases accept it.
 	sessionOffset = 1 << 40
@@ -26,8 +25,8 @@ var errSessionToken = api.Errorf(api.KindUnauthenticated, "a gateway's session t
 
 // Tokens issues and verifies authentication tokens.
 type Tokens struct {
-	JWT     *JWT         // nil: only tokens in the nodes' own format are accepted
-	Issuers *issuers.Set // the issuers of workload tokens; nil if there are none
+	JWT     *JWT     // nil: only tokens in the nodes' own format are accepted
+	Issuers *Issuers // the issuers of workload tokens; nil if there are none
 	TTL     time.Duration
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
 // A workload token is a JWT of an issuer in --issuers-file. It is verified only once: when a client connects, or when a gateway
@@ -17,7 +16,7 @@ import (
 // workload returns the parsed token if it is to be verified as a workload token, and otherwise nil. The result is nil if the node
 // has no --issuers-file, and for the nodes' own tokens. For a JWT whose issuer is not in that file, the result is also nil if the
 // JWT is signed with --jwt-key-file. Otherwise such a JWT is returned, so that Issuers.Verify refuses it and logs why.
-func (t Tokens) workload(token string) *issuers.Token {
+func (t Tokens) workload(token string) *WorkloadToken {
 	if !isJWT(token) {
 		return nil
 	}
@@ -30,7 +29,7 @@ func (t Tokens) workload(token string) *issuers.Token {
 
 // workloadHolder returns the user of a workload token, and its expiry. It waits at most
 // connectTimeout for an issuer's keys.
-func (t Tokens) workloadHolder(ctx context.Context, users *auth.View, w *issuers.Token) (*command.AuthUser, time.Time, error) {
+func (t Tokens) workloadHolder(ctx context.Context, users *auth.View, w *WorkloadToken) (*command.AuthUser, time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	id, err := t.Issuers.Verify(ctx, w)
@@ -46,7 +45,7 @@ func (t Tokens) workloadHolder(ctx context.Context, users *auth.View, w *issuers
 
 // workloadSession exchanges a workload token for a token in the nodes' own format that expires at the same time. The gateway uses
 // the new token, so that verifying its requests needs no public-key operation.
-func (t Tokens) workloadSession(ctx context.Context, users *auth.View, w *issuers.Token, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
+func (t Tokens) workloadSession(ctx context.Context, users *auth.View, w *WorkloadToken, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	u, expiry, err := t.workloadHolder(ctx, users, w)
 	switch {
 	case err != nil:

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/core/auth"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
@@ -55,7 +55,7 @@ type damagedNode struct {
 	known   map[uint64]uint64 // the initial members, if they can still be read from the data
 	peers   *cluster.Peers
 	clients *natsbus.ClientBus
-	self    rules.Self
+	self    roster.Self
 }
 
 // Rebuild moves a node's corrupt data aside, and prepares the directory for copying the data from the other members. If it
@@ -68,7 +68,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 		s.Forget(was.Founders)
 	}
 	d := &damagedNode{view: s, version: version, reason: reason, known: was.Founders,
-		self: rules.Self{ID: s.NodeID, Incarnation: cluster.NewIncarnation(), Damaged: true, Roster: s.Roster()}}
+		self: roster.Self{ID: s.NodeID, Incarnation: cluster.NewIncarnation(), Damaged: true, Roster: s.Roster()}}
 	if s.Alone() {
 		return d.noSource("a single-node cluster has no other member to copy it from")
 	}
@@ -78,7 +78,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 		return errors.Join(reason, err)
 	}
 	began := time.Now()
-	decision, err := d.peers.Decide(ctx, d.self, func(_ rules.Decision, missing string) error {
+	decision, err := d.peers.Decide(ctx, d.self, func(_ roster.JoinDecision, missing string) error {
 		if time.Since(began) >= sourceTimeout {
 			return d.noSource("no healthy majority of the other members elected a leader without this node within " + sourceTimeout.String() + " (unavailable: " + missing + ")")
 		}
@@ -88,7 +88,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	if err != nil {
 		return err
 	}
-	if decision.Outcome == rules.Removed {
+	if decision.Outcome == roster.Removed {
 		return cluster.ErrRemoved
 	}
 	m := s.Annotate(decision.Membership)
@@ -132,8 +132,8 @@ func (d *damagedNode) listen(ctx context.Context) (err error) {
 			routing.RespondError(m, errDamaged)
 			return
 		}
-		cluster.Respond(m, rules.Reply{Membership: rules.Membership{
-			Incarnation: d.self.Incarnation, State: rules.StateDamaged, Founders: d.known, Users: d.view.AuthEnabled.Load(),
+		cluster.Respond(m, roster.HelloReply{Membership: roster.Membership{
+			Incarnation: d.self.Incarnation, State: roster.StateDamaged, Founders: d.known, Users: d.view.AuthEnabled.Load(),
 		}})
 	})
 	if d.clients, err = d.view.StartClients(d.login); err != nil {

@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"context"
 
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
@@ -27,7 +26,7 @@ func askForOwnAddress(ctx context.Context, v *cluster.View) (string, error) {
 	asking, cancel := context.WithTimeout(ctx, listenFor)
 	defer cancel()
 	wait.Poll(asking, cluster.HelloEvery, func() bool {
-		peers.Hello(asking, rules.Hello{Node: outsider.NodeID})
+		peers.Hello(asking, roster.Hello{Node: outsider.NodeID})
 		return outsider.Roster().GetVersion() > 0
 	})
 	return roster.Named(outsider.Roster(), v.Name).GetPeerAddress(), ctx.Err()

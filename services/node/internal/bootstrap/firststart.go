@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -47,7 +46,7 @@ func AwaitEmptyPeers(ctx context.Context, data *cluster.Metadata, o Options) err
 	if err := checkNoFormerMembers(ctx, outsider, peers); err != nil {
 		return err
 	}
-	return data.Update(func(m *rules.Membership) { m.Restored = false })
+	return data.Update(func(m *roster.Membership) { m.Restored = false })
 }
 
 // checkFirstStart refuses settings that point to other nodes which the restored node cannot ask.
@@ -91,10 +90,10 @@ func checkNoFormerMembers(ctx context.Context, outsider *cluster.View, peers *cl
 
 // awaitEmpty returns when all members of the outsider's roster answer without data in the same round.
 func awaitEmpty(ctx context.Context, outsider *cluster.View, peers *cluster.Peers, o Options) error {
-	hello := rules.Hello{Node: outsider.NodeID, Version: roster.Supported()}
+	hello := roster.Hello{Node: outsider.NodeID, Version: roster.Supported()}
 	logged := time.Now()
 	wait.Poll(ctx, askPeersEvery, func() bool {
-		awaited := notEmpty(peers, outsider.Others(), peers.Broadcast[rules.Reply](ctx, cluster.SubjectHello, hello))
+		awaited := notEmpty(peers, outsider.Others(), peers.Broadcast[roster.HelloReply](ctx, cluster.SubjectHello, hello))
 		var because []any
 		if o.Set != nil && len(awaited) > 0 {
 			if absent, err := o.Set.Absent(ctx); err != nil {
@@ -113,7 +112,7 @@ func awaitEmpty(ctx context.Context, outsider *cluster.View, peers *cluster.Peer
 }
 
 // notEmpty maps the names of the members that have not answered without data to the reason.
-func notEmpty(peers *cluster.Peers, members []*command.Member, replies map[uint64]rules.Reply) map[string]string {
+func notEmpty(peers *cluster.Peers, members []*command.Member, replies map[uint64]roster.HelloReply) map[string]string {
 	reasons := map[string]string{}
 	for _, m := range members {
 		switch reply, answered := replies[m.Id]; {

@@ -7,13 +7,11 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/recovery"
 )
 
 // departTimeout, plus Timing.PeerSilence, is how long the leader may take to notice that a member
@@ -30,11 +28,11 @@ type joiner struct {
 	incarnation uint64
 	began       time.Time
 	heardAt     time.Time // when a member last answered; initially the same as began
-	reminder    recovery.Reminder
+	reminder    cluster.Reminder
 }
 
 // run returns once the node is a member. The result is the membership record to store in the data directory.
-func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
+func (j *joiner) run(ctx context.Context) (roster.Membership, error) {
 	j.began, j.heardAt = time.Now(), time.Now()
 	for logged := j.began; ; wait.Sleep(ctx, cluster.HelloEvery) {
 		m, err := j.step(ctx)
@@ -53,7 +51,7 @@ func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
 }
 
 // step makes one attempt to join. The State of the result is empty if more steps are needed.
-func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
+func (j *joiner) step(ctx context.Context) (m roster.Membership, err error) {
 	replies, err := j.hello(ctx)
 	if err != nil {
 		return m, err
@@ -68,9 +66,9 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 	case r.Version == 0:
 		err = api.Errorf(api.KindUnavailable, "the cluster cannot add members yet: all its nodes must be running and upgraded; if one is gone for good, remove it with `kvorum member remove`")
 	case mine != nil && mine.Incarnation == j.incarnation:
-		j.view.NodeID, m = mine.Id, rules.Membership{Incarnation: j.incarnation, State: rules.StateMember}
+		j.view.NodeID, m = mine.Id, roster.Membership{Incarnation: j.incarnation, State: roster.StateMember}
 	case leader == 0:
-		j.reminder.Observe(j.view.Options.Log, time.Now(), recovery.NoLeader(r, replies))
+		j.reminder.Observe(j.view.Options.Log, time.Now(), cluster.NoLeaderAdvice(r, replies))
 		err = api.Errorf(api.KindNoLeader, "no leader is known")
 	case mine == nil:
 		me := j.view.Self(j.incarnation)
@@ -98,7 +96,7 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 // takeOver replaces a stopped member that has the same name as this node. The rules for a lost disk apply, so the member keeps
 // its id, its role and its alarm. There is one exception: a learner without an alarm that would get the same role again is
 // removed and added again, because that needs no election.
-func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Member) (m rules.Membership, err error) {
+func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Member) (m roster.Membership, err error) {
 	now, err := j.peers.MemberRequest(ctx, leader, api.SubjectMemberList, &kvpb.MemberListRequest{})
 	if err != nil {
 		return m, err
@@ -112,8 +110,8 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Id: mine.Id})
 		return m, err
 	}
-	d, err := j.awaitElection(ctx, rules.Self{ID: mine.Id, Incarnation: j.incarnation, Roster: r})
-	if err == nil && d.Outcome == rules.Begin {
+	d, err := j.awaitElection(ctx, roster.Self{ID: mine.Id, Incarnation: j.incarnation, Roster: r})
+	if err == nil && d.Outcome == roster.Begin {
 		j.view.NodeID, m = mine.Id, d.Membership
 		m.Reason = cluster.ReasonEmpty
 	}
@@ -121,8 +119,8 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 }
 
 // hello returns the replies of the members, or a final error once all have been silent for contactTimeout.
-func (j *joiner) hello(ctx context.Context) (map[uint64]rules.Reply, error) {
-	replies := j.peers.Hello(ctx, rules.Hello{Node: j.view.NodeID, Incarnation: j.incarnation})
+func (j *joiner) hello(ctx context.Context) (map[uint64]roster.HelloReply, error) {
+	replies := j.peers.Hello(ctx, roster.Hello{Node: j.view.NodeID, Incarnation: j.incarnation})
 	if len(replies) > 0 {
 		j.heardAt = time.Now()
 	} else if time.Since(j.heardAt) > contactTimeout {
@@ -133,8 +131,8 @@ func (j *joiner) hello(ctx context.Context) (map[uint64]rules.Reply, error) {
 
 // awaitElection waits until the other members have elected a leader without this node, and returns the decision on taking over
 // the member. It fails if all of them stop responding.
-func (j *joiner) awaitElection(ctx context.Context, self rules.Self) (rules.Decision, error) {
-	return j.peers.Decide(ctx, self, func(_ rules.Decision, missing string) error {
+func (j *joiner) awaitElection(ctx context.Context, self roster.Self) (roster.JoinDecision, error) {
+	return j.peers.Decide(ctx, self, func(_ roster.JoinDecision, missing string) error {
 		j.view.Options.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
 		_, err := j.hello(ctx)
 		return err
@@ -152,7 +150,7 @@ func (j *joiner) nameInUse() error {
 }
 
 // leaderOf returns the leader with the highest term among the replies, or 0.
-func leaderOf(replies map[uint64]rules.Reply) (leader uint64) {
+func leaderOf(replies map[uint64]roster.HelloReply) (leader uint64) {
 	for id, r := range replies {
 		if r.Leading && r.Term > replies[leader].Term {
 			leader = id

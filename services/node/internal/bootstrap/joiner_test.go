@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/svc"
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -47,7 +47,7 @@ func TestTakeOverEndsWhenAllMembersVanish(t *testing.T) {
 	})
 	j := joiner{view: v, peers: must.In(t).Get(v.StartPeers(ctx, discardInbox{})), incarnation: 1, heardAt: time.Now().Add(-contactTimeout)}
 	defer j.peers.Close()
-	_, err := j.awaitElection(ctx, rules.Self{ID: v.NodeID, Incarnation: j.incarnation, Roster: v.Roster()})
+	_, err := j.awaitElection(ctx, roster.Self{ID: v.NodeID, Incarnation: j.incarnation, Roster: v.Roster()})
 	if err == nil || !strings.HasPrefix(err.Error(), "no member responds") {
 		t.Errorf("the wait ends with %v", err)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/svc"
@@ -168,7 +167,7 @@ func foundAlone(ctx context.Context, v *cluster.View, set *statefulset.Set) erro
 		return nil // checked again while the node waits for the others
 	}
 	// An earlier start may have created a log for all initial members.
-	err := badgerstore.Create(v.Options.DataDir, v.Identity, rules.Membership{})
+	err := badgerstore.Create(v.Options.DataDir, v.Identity, roster.Membership{})
 	if err == nil {
 		v.SetRoster(&command.Roster{Members: []*command.Member{proto.CloneOf(me)}, Voters: []uint64{me.Id}})
 	} else if errors.Is(err, store.ErrCorrupt) {

@@ -20,7 +20,6 @@ import (
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
@@ -86,7 +85,7 @@ func (r *Restore) Run(ctx context.Context) (done Restored, err error) {
 	revert := reverter(r.DataDir)
 	id, m := r.member()
 	as := m
-	as.State = rules.StateRestoring
+	as.State = roster.StateRestoring
 	if err := badgerstore.Create(r.DataDir, id, as); err != nil {
 		return done, err
 	}
@@ -131,13 +130,13 @@ func reverter(dir string) func() error {
 }
 
 // member returns the identity of the node, which is the cluster's only member.
-func (r *Restore) member() (badgerstore.Identity, rules.Membership) {
+func (r *Restore) member() (badgerstore.Identity, roster.Membership) {
 	self := r.Peers[0]
 	id := badgerstore.Identity{ClusterID: cluster.ID(r.Peers, r.Token), NodeID: self.ID(), Name: self.Name}
 	me := &command.Member{Id: id.NodeID, Name: self.Name, Incarnation: cluster.NewIncarnation(), PeerAddress: self.Address}
 	is := &command.Roster{Version: roster.Supported(), Members: []*command.Member{me}, Voters: []uint64{me.Id}}
-	return id, rules.Membership{
-		Incarnation: me.Incarnation, State: rules.StateMember, Founders: map[uint64]uint64{me.Id: me.Incarnation},
+	return id, roster.Membership{
+		Incarnation: me.Incarnation, State: roster.StateMember, Founders: map[uint64]uint64{me.Id: me.Incarnation},
 		Roster: is, Token: cmp.Or(r.Token, cluster.DefaultToken), Restored: true,
 	}
 }
@@ -152,7 +151,7 @@ func (r *Restore) removed(members []uint64) []uint64 {
 }
 
 // fill loads the pages. Its last step marks the directory as a member's.
-func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Membership, first *kvpb.BackupPage, pages *backup.Pages) (done Restored, err error) {
+func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m roster.Membership, first *kvpb.BackupPage, pages *backup.Pages) (done Restored, err error) {
 	now := time.Now()
 	index, term := uint64(cluster.RestoredIndex), restoredTerm(first, now)
 	st, err := badgerstore.Open(badgerstore.Config{
@@ -253,7 +252,7 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 func (r *Restore) empty() error {
 	dir := r.DataDir
 	found, m := badgerstore.Inspect(dir)
-	if _, err := os.Stat(badgerstore.DamageFile(dir)); err == nil || (m.State != "" && m.State != rules.StateRestoring) {
+	if _, err := os.Stat(badgerstore.DamageFile(dir)); err == nil || (m.State != "" && m.State != roster.StateRestoring) {
 		return fmt.Errorf("%s contains data of node %q: nothing was changed; restore into an empty directory, or move this one away first", dir, found.Name)
 	}
 	return nil

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/recovery"
 )
 
 const (
@@ -23,21 +21,21 @@ const (
 
 // Decide sends Hello to the other members until their replies decide how this node starts. While it waits, it periodically calls
 // waiting with the names of the members that do not respond. It fails if waiting returns an error, or when ctx ends.
-func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rules.Decision, missing string) error) (rules.Decision, error) {
+func (p *Peers) Decide(ctx context.Context, self roster.Self, waiting func(d roster.JoinDecision, missing string) error) (roster.JoinDecision, error) {
 	ticker := time.NewTicker(HelloEvery)
 	defer ticker.Stop()
 	noticed := time.Now()
-	var reminder recovery.Reminder
-	for since := (rules.Since{}); ; {
-		replies := p.Hello(ctx, rules.Hello{Node: self.ID, Incarnation: self.Incarnation, After: since.Term})
+	var reminder Reminder
+	for since := (roster.Since{}); ; {
+		replies := p.Hello(ctx, roster.Hello{Node: self.ID, Incarnation: self.Incarnation, After: since.Term})
 		if ctx.Err() != nil {
-			return rules.Decision{}, ctx.Err()
+			return roster.JoinDecision{}, ctx.Err()
 		}
-		d := rules.Decide(self, replies, since)
-		if d.Outcome != rules.WaitFounders && d.Outcome != rules.WaitLeader {
+		d := roster.DecideJoin(self, replies, since)
+		if d.Outcome != roster.WaitFounders && d.Outcome != roster.WaitLeader {
 			return d, nil
 		}
-		reminder.Observe(p.view.Options.Log, time.Now(), recovery.LostMajority(p.view.Roster(), self.ID, replies))
+		reminder.Observe(p.view.Options.Log, time.Now(), lostMajorityAdvice(p.view.Roster(), self.ID, replies))
 		since = d.Since
 		if time.Since(noticed) >= WaitingNotice {
 			noticed = time.Now()
@@ -56,20 +54,20 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 
 // Hello sends h to all other members, and returns the replies. It adopts a newer roster from the replies, so the next call also
 // reaches that roster's members.
-func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply {
+func (p *Peers) Hello(ctx context.Context, h roster.Hello) map[uint64]roster.HelloReply {
 	h.Version = roster.Supported()
-	replies := p.Broadcast[rules.Reply](ctx, SubjectHello, h)
+	replies := p.Broadcast[roster.HelloReply](ctx, SubjectHello, h)
 	// A node without a cluster UID may have routes to two clusters. It adopts the UID of the newest roster, and the bus then
 	// refuses the other cluster.
-	uid := cmp.Or(p.view.Roster().GetUid(), rules.Newest(nil, replies).GetUid())
+	uid := cmp.Or(p.view.Roster().GetUid(), roster.Newest(nil, replies).GetUid())
 	for id, r := range replies {
-		if r.Incarnation == 0 || (rules.Hello{UID: uid}).OtherCluster(r) {
+		if r.Incarnation == 0 || (roster.Hello{UID: uid}).OtherCluster(r) {
 			delete(replies, id)
 		} else if r.Users {
 			p.view.AuthEnabled.Store(true)
 		}
 	}
-	if r := rules.Newest(nil, replies); r != nil && p.view.Learn(r) {
+	if r := roster.Newest(nil, replies); r != nil && p.view.Learn(r) {
 		if err := p.SetMembers(p.view.PeerAddresses(), r.Removed); err != nil {
 			p.view.Options.Log.Warn("cannot update the routes to the members", "error", err)
 		}
@@ -79,7 +77,7 @@ func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply
 
 // Missing returns the names of the other members that have not replied, or have replied that their data is corrupt, for use in a
 // message.
-func (p *Peers) Missing(replies map[uint64]rules.Reply) string {
+func (p *Peers) Missing(replies map[uint64]roster.HelloReply) string {
 	var names []string
 	for _, m := range p.view.Others() {
 		switch r, ok := replies[m.Id]; {
@@ -89,7 +87,7 @@ func (p *Peers) Missing(replies map[uint64]rules.Reply) string {
 				name += " (" + trouble + ")"
 			}
 			names = append(names, name)
-		case r.State == rules.StateDamaged:
+		case r.State == roster.StateDamaged:
 			names = append(names, DisplayName(m)+" (also corrupt)")
 		}
 	}
@@ -101,11 +99,11 @@ func (p *Peers) Missing(replies map[uint64]rules.Reply) string {
 
 // WarnIfUnreachable logs what to do while no other member is reachable, until ctx ends.
 func (p *Peers) WarnIfUnreachable(ctx context.Context) {
-	var reminder recovery.Reminder
+	var reminder Reminder
 	for now := range wait.Every(ctx, time.Second) {
 		advice := ""
 		if others := p.view.Others(); len(others) > 0 && !slices.ContainsFunc(others, func(m *command.Member) bool { return p.Reachable(m.Id) }) {
-			advice = cmp.Or(p.duplicateAdvice(), recovery.Moved(p.view.Roster()))
+			advice = cmp.Or(p.duplicateAdvice(), movedAdvice(p.view.Roster()))
 		}
 		reminder.Observe(p.view.Options.Log, now, advice)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 )
 
 // Metadata is the membership record in the node's data directory.
@@ -18,20 +18,20 @@ type Metadata struct {
 // Open opens the data directory, and creates it at the first start.
 func (v *View) Open() (*Metadata, error) {
 	st, err := badgerstore.Open(v.StoreConfig())
-	if err == nil && st.Membership().State == rules.StateMember {
+	if err == nil && st.Membership().State == roster.StateMember {
 		err = st.ForgetDamaged() // the node may have stopped just after a rebuild
 	}
 	return &Metadata{View: v, Store: st}, err
 }
 
 // Get returns the record.
-func (d *Metadata) Get() rules.Membership { return d.Store.Membership() }
+func (d *Metadata) Get() roster.Membership { return d.Store.Membership() }
 
 // Rebuilding reports whether the node lost its data and has not caught up yet.
-func (d *Metadata) Rebuilding() bool { return d.Get().State == rules.StateReplaced }
+func (d *Metadata) Rebuilding() bool { return d.Get().State == roster.StateReplaced }
 
 // Update changes the record durably.
-func (d *Metadata) Update(change func(*rules.Membership)) error {
+func (d *Metadata) Update(change func(*roster.Membership)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m := d.Get()

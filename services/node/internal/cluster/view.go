@@ -16,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/certs"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/natsbus"
@@ -74,7 +73,7 @@ func NewView(o Options) *View {
 	v.known.Store(initialRoster(o.Peers, m.Founders))
 	v.Admitted = v.Find(v.NodeID) != nil
 	if m.Roster.GetVersion() > 0 {
-		v.NodeID, v.Removed = found.NodeID, m.State == rules.StateRemoved
+		v.NodeID, v.Removed = found.NodeID, m.State == roster.StateRemoved
 		v.Admitted = !v.Removed
 		if o.Token == "" || o.Token == m.Token {
 			v.Token = m.Token
@@ -171,7 +170,7 @@ func (v *View) Forget(founders map[uint64]uint64) {
 
 // Annotate returns the membership record m, updated with the newest known roster, the cluster token and whether authentication is
 // enabled.
-func (v *View) Annotate(m rules.Membership) rules.Membership {
+func (v *View) Annotate(m roster.Membership) roster.Membership {
 	if r := v.Roster(); r.Version > 0 && r.Changes > m.Roster.GetChanges() {
 		m.Roster = r
 	}

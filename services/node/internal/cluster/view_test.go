@@ -6,7 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
@@ -17,7 +17,7 @@ func TestView(t *testing.T) {
 	founded := Options{Name: "a", Peers: []Peer{{"a", "h:1"}, {"b", "h:2"}, {"c", "h:3"}}}
 	r := &command.Roster{Version: 1, Changes: 7, Members: []*command.Member{{Id: 1, Name: "a"}, {Id: 4, Name: "d"}, {Id: 5, Name: "e"}}}
 	id := badgerstore.Identity{ClusterID: ID(founded.Peers, ""), NodeID: 1, Name: "a"}
-	must.OK(t, badgerstore.Create(dir, id, rules.Membership{Incarnation: 1, State: rules.StateMember, Roster: r, Token: DefaultToken}))
+	must.OK(t, badgerstore.Create(dir, id, roster.Membership{Incarnation: 1, State: roster.StateMember, Roster: r, Token: DefaultToken}))
 	for name, c := range map[string]struct {
 		token string
 		peers []Peer
@@ -53,14 +53,14 @@ func TestForgottenMembers(t *testing.T) {
 		s := &View{NodeID: 1}
 		s.known.Store(mine)
 		s.Forget(founders)
-		reply := func(term uint64, leads bool) rules.Reply {
-			return rules.Reply{Incarnation: 1, State: rules.StateMember, Founders: founders, Roster: theirs, Term: term, Leading: leads}
+		reply := func(term uint64, leads bool) roster.HelloReply {
+			return roster.HelloReply{Incarnation: 1, State: roster.StateMember, Founders: founders, Roster: theirs, Term: term, Leading: leads}
 		}
-		self := rules.Self{ID: 1, Incarnation: 12, Damaged: true, Roster: s.Roster()}
-		d := rules.Decide(self, map[uint64]rules.Reply{2: reply(5, true), 3: reply(5, false)}, rules.Since{})
-		d = rules.Decide(self, map[uint64]rules.Reply{2: reply(6, false), 3: reply(6, true)}, d.Since)
+		self := roster.Self{ID: 1, Incarnation: 12, Damaged: true, Roster: s.Roster()}
+		d := roster.DecideJoin(self, map[uint64]roster.HelloReply{2: reply(5, true), 3: reply(5, false)}, roster.Since{})
+		d = roster.DecideJoin(self, map[uint64]roster.HelloReply{2: reply(6, false), 3: reply(6, true)}, d.Since)
 		m := s.Annotate(d.Membership)
-		if d.Outcome != rules.Begin || m.Roster.GetChanges() != theirs.GetChanges() {
+		if d.Outcome != roster.Begin || m.Roster.GetChanges() != theirs.GetChanges() {
 			t.Errorf("%s: outcome %d, with the members %v", name, d.Outcome, m.Roster)
 		}
 		if boot := s.StoreConfig().Bootstrap; boot == nil || !slices.Equal(boot.GetConfState().GetVoters(), []uint64{1, 2, 3}) {
@@ -77,7 +77,7 @@ func TestFoundedAlone(t *testing.T) {
 	if len(all.Others()) != 2 {
 		t.Fatalf("before it is founded, the others are %v", all.Others())
 	}
-	must.OK(t, badgerstore.Create(cfg.DataDir, all.Identity, rules.Membership{Incarnation: 5, State: rules.StateMember, Founders: map[uint64]uint64{all.NodeID: 5}}))
+	must.OK(t, badgerstore.Create(cfg.DataDir, all.Identity, roster.Membership{Incarnation: 5, State: roster.StateMember, Founders: map[uint64]uint64{all.NodeID: 5}}))
 	if s := NewView(cfg); !s.Alone() || !s.Admitted || s.ClusterID != all.ClusterID {
 		t.Errorf("the members are %v", s.Roster())
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/followers"
+	"github.com/kvorum/kvorum/services/node/internal/events"
 )
 
 const digestsEvery = 5 * time.Second
@@ -32,7 +32,7 @@ type digestMessage struct {
 	Digest string `json:"digest,omitempty"`
 	report
 
-	Followers []followers.Report `json:"followers,omitempty"`
+	Followers []events.FollowerReport `json:"followers,omitempty"`
 }
 
 // run compares this node's state with those of the other nodes, every digestsEvery. It compares the digests at the index that

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/followers"
+	"github.com/kvorum/kvorum/services/node/internal/events"
 )
 
 const (
@@ -38,8 +38,8 @@ type housekeeping struct {
 	*env
 	space     *Space
 	reclaimer *reclaimer
-	history   *followers.History
-	deletes   *followers.CompactedDeletes
+	history   *events.History
+	deletes   *events.CompactedDeletes
 	byAge     ageRetention
 	discards  atomic.Pointer[discards] // the result of the last checkpoint; nil before the first
 
@@ -100,7 +100,7 @@ func (k *housekeeping) run(ctx context.Context) {
 		})
 		var discarded discards
 		history := func(current mvcc.Horizon) mvcc.Horizon {
-			disk := followers.Disk{StateBytes: k.store.State().Bytes(), Alarm: k.space.Alarm()}
+			disk := events.Disk{StateBytes: k.store.State().Bytes(), Alarm: k.space.Alarm()}
 			kept := k.history.Release(current, disk, time.Now())
 			discarded = discards{done: kept.DiscardTS, due: current.DiscardTS, compacted: current.Compacted}
 			return kept

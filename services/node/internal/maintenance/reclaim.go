@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/progress"
+	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 )
 
 const (
@@ -35,7 +35,7 @@ type reclaimer struct {
 
 	preparing atomic.Int32 // defragmentations that wait for their checkpoint
 	retries   reclaimRetries
-	tasks     progress.Tracker
+	tasks     raftnode.TaskTracker
 	estimator estimator
 }
 
@@ -80,7 +80,7 @@ func (r *reclaimer) run(ctx context.Context) {
 		}
 		began, before := time.Now(), r.store.State().Bytes()
 		done, possible := r.store.Reclaimed()
-		end := r.tasks.Begin(r.Log, progress.Task{Kind: progress.Defragment, Bytes: r.store.ReclaimProgress})
+		end := r.tasks.Begin(r.Log, raftnode.Task{Kind: raftnode.TaskDefragment, Bytes: r.store.ReclaimProgress})
 		err := r.store.Reclaim(func(time.Duration) error { return ctx.Err() }) // the store paces its merges
 		end()
 		if err == nil {
@@ -107,7 +107,7 @@ func (r *reclaimer) run(ctx context.Context) {
 func (t *Tasks) Running() []*kvpb.Task {
 	tasks := t.reclaimer.tasks.Status()
 	if t.Space.removalStalled.Load() && t.Space.raft.Role().Serving {
-		tasks = append(tasks, &kvpb.Task{Kind: progress.StalledRemoval})
+		tasks = append(tasks, &kvpb.Task{Kind: raftnode.TaskStalledRemoval})
 	}
 	return tasks
 }

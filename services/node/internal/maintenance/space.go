@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/badgerstore"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/followers"
+	"github.com/kvorum/kvorum/services/node/internal/events"
 )
 
 // On a disk smaller than smallDiskBytes, the node logs at startup how much of it is usable.
@@ -29,7 +29,7 @@ type Space struct {
 	*env
 	peers *cluster.Peers
 	// followers has the positions of the readers of the event feed. Nodes exchange them in the same messages as their free space.
-	followers *followers.Registry
+	followers *events.Followers
 	// replayEnd is the log's last index at startup. Applying the entries up to that index only restores what a crash had lost. So
 	// the growth of the state during that replay does not count against the allowance for deletes.
 	replayEnd uint64

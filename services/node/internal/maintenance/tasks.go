@@ -41,7 +41,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/followers"
+	"github.com/kvorum/kvorum/services/node/internal/events"
 )
 
 // Options are the settings of the tasks. See node.Config.
@@ -79,9 +79,9 @@ type env struct {
 // Tasks holds the background tasks of one node.
 type Tasks struct {
 	Space     *Space
-	Followers *followers.Registry
-	History   *followers.History
-	Deletes   *followers.CompactedDeletes
+	Followers *events.Followers
+	History   *events.History
+	Deletes   *events.CompactedDeletes
 
 	keeper    *housekeeping
 	reclaimer *reclaimer
@@ -92,9 +92,9 @@ type Tasks struct {
 // New creates the tasks, and reads the free disk space.
 func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Tasks {
 	e := &env{o, raft, data.View, data.Store}
-	registry := followers.NewRegistry()
-	history := followers.NewHistory(raft.State().Horizon(), registry, o.Log)
-	deletes := followers.OpenCompactedDeletes(data.Options.DataDir, raft.State(), o.Log)
+	registry := events.NewFollowers()
+	history := events.NewHistory(raft.State().Horizon(), registry, o.Log)
+	deletes := events.OpenCompactedDeletes(data.Options.DataDir, raft.State(), o.Log)
 	space := &Space{
 		env: e, peers: peers, followers: registry, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log},
 		alarmChanged: wait.NewSignal(), sweepDue: wait.NewSignal(),

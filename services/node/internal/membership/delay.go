@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/shutdown"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 
@@ -15,22 +14,22 @@ func (j *Manager) DelayShutdown(ctx context.Context) {
 		return
 	}
 	var scale statefulset.Scale // the last known replica count, in case the Kubernetes API fails
-	shutdown.Wait(ctx, j.Log, j.data.Options.Timing.Outage(), func(ctx context.Context) shutdown.View {
+	delayShutdown(ctx, j.Log, j.data.Options.Timing.Outage(), func(ctx context.Context) shutdownView {
 		if replicas, err := j.Set.Replicas(ctx); err == nil {
 			if replicas == 0 {
-				return shutdown.View{}
+				return shutdownView{}
 			}
 			scale.Wanted = replicas
 		}
 		roster := j.data.Roster()
-		view := shutdown.View{
+		view := shutdownView{
 			Returns:   cluster.IsVoter(roster, j.data.NodeID) && !j.Set.Without(scale, j.data.Name),
 			HasLeader: j.raft.Role().Leader != 0,
 			Replicas:  scale.Wanted,
 		}
 		for _, m := range roster.Members {
 			if m.Id != j.data.NodeID && cluster.IsVoter(roster, m.Id) {
-				view.Peers = append(view.Peers, shutdown.Peer{Name: m.Name, Ready: j.peerReady(ctx, m.Id), Leaving: j.Set.Without(scale, m.Name)})
+				view.Peers = append(view.Peers, shutdownPeer{Name: m.Name, Ready: j.peerReady(ctx, m.Id), Leaving: j.Set.Without(scale, m.Name)})
 			}
 		}
 		return view

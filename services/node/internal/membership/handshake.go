@@ -9,8 +9,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/member"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
@@ -49,7 +49,7 @@ func (j *Manager) runHandshakes(ctx context.Context) {
 }
 
 func (j *Manager) extendChain() {
-	err := j.data.Store.SetLineage(func(l rules.Lineage) (rules.Lineage, bool) {
+	err := j.data.Store.SetLineage(func(l roster.Lineage) (roster.Lineage, bool) {
 		l.Chain = l.Chain.Extend(j.data.Get().Incarnation, cluster.NewIncarnation)
 		return l, true
 	})
@@ -87,7 +87,7 @@ func (j *Manager) keepVerified(ctx context.Context, id uint64) {
 // handshake sends this node's chain of random numbers (rules.Lineage) to a peer. It stops this node if the reply shows that the
 // node's data is an older copy, or has entries that the cluster has lost. It fails without stopping the node if the peer belongs
 // to another cluster.
-func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err error) {
+func (j *Manager) handshake(ctx context.Context, id uint64) (r roster.HelloReply, err error) {
 	st, applied := j.data.Store, j.raft.State().Index
 	hard, _, err := st.Log().InitialState()
 	if err != nil {
@@ -97,8 +97,8 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	term := max(hard.GetTerm(), j.raft.Role().Term) // must be read after the index
 	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()
-	hello := rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Chain: new(st.Lineage().Chain), UID: j.raft.State().Roster.GetUid()}
-	switch r, err = j.peers.Call[rules.Reply](ctx, id, cluster.SubjectHello, hello); {
+	hello := roster.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Chain: new(st.Lineage().Chain), UID: j.raft.State().Roster.GetUid()}
+	switch r, err = j.peers.Call[roster.HelloReply](ctx, id, cluster.SubjectHello, hello); {
 	case err != nil:
 		return r, err
 	case hello.OtherCluster(r): // the bus is about to close that route
@@ -117,9 +117,9 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 
 // answerHandshake stores the chain of random numbers that a peer has sent, and replies with what this node had heard of that
 // peer's chain before.
-func (j *Manager) answerHandshake(m *nats.Msg, h rules.Hello, reply rules.Reply) {
+func (j *Manager) answerHandshake(m *nats.Msg, h roster.Hello, reply roster.HelloReply) {
 	reply.Heard = j.data.Store.Lineage().Heard[h.Node]
-	err := j.data.Store.SetLineage(func(l rules.Lineage) (rules.Lineage, bool) { return l.Hear(h.Node, *h.Chain) })
+	err := j.data.Store.SetLineage(func(l roster.Lineage) (roster.Lineage, bool) { return l.Hear(h.Node, *h.Chain) })
 	if err != nil && !cluster.FailOnStorageError(err, j.Fail) {
 		j.Log.Warn("cannot record another node's lineage: a rollback of its data may go undetected", "member", j.data.NameOf(h.Node), "error", err)
 	}

@@ -14,19 +14,18 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// Join makes a node with an empty disk a member, by the rules of internal/core/joining. It returns nil when the node is a member, or
+// Join makes a node with an empty disk a member, by the rules of internal/core/roster. It returns nil when the node is a member, or
 // an error if it cannot become one or ctx ends first.
 func (j *Manager) Join(ctx context.Context) error {
 	defer func() { j.self = j.data.Self(j.data.Get().Incarnation) }()
 	if j.data.Get().Incarnation == 0 {
-		if err := j.data.Update(func(m *rules.Membership) { m.Incarnation = cluster.NewIncarnation() }); err != nil {
+		if err := j.data.Update(func(m *roster.Membership) { m.Incarnation = cluster.NewIncarnation() }); err != nil {
 			return err
 		}
 	}
@@ -36,9 +35,9 @@ func (j *Manager) Join(ctx context.Context) error {
 	if j.data.Alone() && !j.NewCluster {
 		j.awaitOthers(ctx)
 	}
-	self := rules.Self{ID: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Roster: j.data.Roster()}
-	d, err := j.peers.Decide(ctx, self, func(d rules.Decision, missing string) error {
-		if d.Outcome == rules.WaitFounders {
+	self := roster.Self{ID: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Roster: j.data.Roster()}
+	d, err := j.peers.Decide(ctx, self, func(d roster.JoinDecision, missing string) error {
+		if d.Outcome == roster.WaitFounders {
 			j.Log.Warn("waiting for " + missing + ": the first start of a cluster requires all initial members. " +
 				"If the cluster exists and has replaced them, set --join instead of --peers")
 			return j.checkFounders(ctx)
@@ -58,18 +57,18 @@ func (j *Manager) Join(ctx context.Context) error {
 		return fmt.Errorf("stopped before the node became a member: %w", err)
 	}
 	switch d.Outcome {
-	case rules.Join:
+	case roster.Join:
 		return ErrOutsider
-	case rules.Found:
+	case roster.Found:
 		if strings.HasPrefix(j.data.Token, cluster.RestoredTokenPrefix) {
 			return fmt.Errorf("the data directory is empty, and the cluster token %q is that of a restored cluster: set --join instead of --peers if it has other members, or restore a backup; a new cluster needs a token that does not begin with %q", j.data.Token, cluster.RestoredTokenPrefix)
 		}
 		j.Log.Info("bootstrapping the cluster", "members", len(j.data.Roster().Members))
-	case rules.Begin:
+	case roster.Begin:
 		d.Membership.Reason = cluster.ReasonEmpty
 		j.Log.Warn("this node's data directory is empty, but it had data before: it is catching up, and takes full part in elections afterwards", "term", d.Membership.MinTerm)
 	}
-	return j.data.Update(func(m *rules.Membership) { *m = j.data.Annotate(d.Membership) })
+	return j.data.Update(func(m *roster.Membership) { *m = j.data.Annotate(d.Membership) })
 }
 
 // aloneFor is how long a node listens for other members before it bootstraps a single-node cluster.
@@ -96,11 +95,11 @@ var ErrOutsider = errors.New("this node is not a member of the cluster yet")
 // AnswerHello replies to another node's Hello with this node's membership. If the sender has lost its data, and this node is a
 // leader that still relies on the sender's old log, this node transfers its leadership.
 func (j *Manager) AnswerHello(m *nats.Msg) {
-	var h rules.Hello
+	var h roster.Hello
 	if err := json.Unmarshal(m.Data, &h); err != nil {
 		return // not a Kvorum node
 	}
-	reply := rules.Reply{Membership: j.data.Get()}
+	reply := roster.HelloReply{Membership: j.data.Get()}
 	if reply.State == "" && h.Chain == nil && j.data.Alone() {
 		// This node is about to bootstrap alone. Other nodes without data must not count it as a founder of their cluster.
 		return
@@ -130,7 +129,7 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 // isOutdated reports whether the sender of a Hello has no data and runs a release that is too old for the cluster. Such a node
 // gets no answer, so that it never starts Raft. Otherwise it would replay the log, reject the entry that raises the cluster
 // version, and serve a state that differs from the other members'.
-func (j *Manager) isOutdated(h rules.Hello) bool {
+func (j *Manager) isOutdated(h roster.Hello) bool {
 	version := j.raft.State().Roster.GetVersion()
 	if h.Chain != nil || !capability.OutdatedNodeRefusal.At(version) || h.Version >= version {
 		return false
@@ -164,7 +163,7 @@ func (j *Manager) admit(caughtUp func()) error {
 		}
 		j.Log.Warn("kept the data that the cluster has lost: check whether you need it, then remove it", "directory", kept)
 	}
-	if err := j.data.Update(func(m *rules.Membership) { m.State, m.MinTerm, m.Reason = rules.StateMember, term, "" }); err != nil {
+	if err := j.data.Update(func(m *roster.Membership) { m.State, m.MinTerm, m.Reason = roster.StateMember, term, "" }); err != nil {
 		return err
 	}
 	j.raft.Do(func(on *member.Member) { on.Replica.Vouch() })

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	rules "github.com/kvorum/kvorum/internal/core/joining"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -39,7 +39,7 @@ func (j *Manager) leave(ctx context.Context, retry func(error) bool) {
 }
 
 func (j *Manager) recordRemoval() error {
-	return j.data.Update(func(m *rules.Membership) { *m = j.data.Annotate(*m); m.State = rules.StateRemoved })
+	return j.data.Update(func(m *roster.Membership) { *m = j.data.Annotate(*m); m.State = roster.StateRemoved })
 }
 
 func (j *Manager) remove(ctx context.Context, id uint64) error {

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
@@ -70,7 +69,7 @@ func newPair(t *testing.T) *pair {
 	_, otherBus := start(peers[1])
 	data := must.In(t).Get(view.Open())
 	t.Cleanup(func() { must.OK(t, data.Store.Close()) })
-	must.OK(t, data.Update(func(m *rules.Membership) { m.Incarnation, m.State = 1, rules.StateMember }))
+	must.OK(t, data.Update(func(m *roster.Membership) { m.Incarnation, m.State = 1, roster.StateMember }))
 
 	p := &pair{raft: &fakeRaft{}, other: peers[1].ID()}
 	p.Manager = New(Options{Log: log, Fail: func(err error) { p.failed = err }}, p.raft, data, bus, gate)
@@ -91,10 +90,10 @@ func (p *pair) script(answer func(*nats.Msg)) {
 }
 
 // replyWith makes b answer every hello in the same way, and waits until a hears that.
-func (p *pair) replyWith(t *testing.T, reply rules.Reply) {
+func (p *pair) replyWith(t *testing.T, reply roster.HelloReply) {
 	p.script(func(m *nats.Msg) { cluster.Respond(m, reply) })
 	waittest.Until(t, "an answer of b", func() bool {
-		return len(p.peers.Broadcast[rules.Reply](t.Context(), cluster.SubjectHello, rules.Hello{Version: roster.Version})) == 1
+		return len(p.peers.Broadcast[roster.HelloReply](t.Context(), cluster.SubjectHello, roster.Hello{Version: roster.Version})) == 1
 	})
 }
 
@@ -104,19 +103,19 @@ func TestHandshake(t *testing.T) {
 	p.raft.role.Term = 5
 	own := p.data.Store.Lineage().Chain
 	newer := own.Extend(1, cluster.NewIncarnation)
-	foreign := rules.Membership{Roster: &command.Roster{Uid: "theirs"}}
+	foreign := roster.Membership{Roster: &command.Roster{Uid: "theirs"}}
 	for name, c := range map[string]struct {
-		reply rules.Reply
+		reply roster.HelloReply
 		want  error
 		stops bool
 	}{
-		"the peer knows this data":         {rules.Reply{Heard: []rules.Link{own.Newest()}}, nil, false},
-		"the peer knows newer data":        {rules.Reply{Heard: []rules.Link{newer.Newest()}}, cluster.ErrRolledBack, true},
-		"the leader has all entries":       {rules.Reply{Leading: true, Term: 5, Committed: 100}, nil, false},
-		"the leader lacks applied entries": {rules.Reply{Leading: true, Term: 5, Committed: 99}, cluster.ErrForgotten, true},
-		"a deposed leader lacks them":      {rules.Reply{Leading: true, Term: 4, Committed: 99}, nil, false},
-		"a leader of another cluster":      {rules.Reply{Membership: foreign, Leading: true}, cluster.ErrOtherCluster, false},
-		"a follower of another cluster":    {rules.Reply{Membership: foreign}, cluster.ErrOtherCluster, false},
+		"the peer knows this data":         {roster.HelloReply{Heard: []roster.Link{own.Newest()}}, nil, false},
+		"the peer knows newer data":        {roster.HelloReply{Heard: []roster.Link{newer.Newest()}}, cluster.ErrRolledBack, true},
+		"the leader has all entries":       {roster.HelloReply{Leading: true, Term: 5, Committed: 100}, nil, false},
+		"the leader lacks applied entries": {roster.HelloReply{Leading: true, Term: 5, Committed: 99}, cluster.ErrForgotten, true},
+		"a deposed leader lacks them":      {roster.HelloReply{Leading: true, Term: 4, Committed: 99}, nil, false},
+		"a leader of another cluster":      {roster.HelloReply{Membership: foreign, Leading: true}, cluster.ErrOtherCluster, false},
+		"a follower of another cluster":    {roster.HelloReply{Membership: foreign}, cluster.ErrOtherCluster, false},
 	} {
 		p.replyWith(t, c.reply)
 		p.failed = nil
@@ -135,7 +134,7 @@ func TestHandshake(t *testing.T) {
 
 func TestUpgradeWaitsForEveryMemberThatStays(t *testing.T) {
 	p := startPair(t)
-	current := rules.Reply{State: rules.StateMember, Version: roster.Version, Self: &command.Member{Id: p.other}}
+	current := roster.HelloReply{State: roster.StateMember, Version: roster.Version, Self: &command.Member{Id: p.other}}
 	agrees := func() bool {
 		ready, _ := p.agreed(t.Context())
 		return len(ready.GetMembers()) == 2
@@ -145,8 +144,8 @@ func TestUpgradeWaitsForEveryMemberThatStays(t *testing.T) {
 
 	older, rebuilding := current, current
 	older.Version--
-	rebuilding.State = rules.StateReplaced
-	for name, reply := range map[string]rules.Reply{"is older": older, "is rebuilding": rebuilding} {
+	rebuilding.State = roster.StateReplaced
+	for name, reply := range map[string]roster.HelloReply{"is older": older, "is rebuilding": rebuilding} {
 		p.replyWith(t, reply)
 		if ready, missing := p.agreed(t.Context()); ready != nil || len(missing) != 1 {
 			t.Errorf("a member %s, but the version is raised for %v, and waits for %q", name, ready, missing)
@@ -162,7 +161,7 @@ func TestUpgradeWaitsForEveryMemberThatStays(t *testing.T) {
 func TestLeave(t *testing.T) {
 	p := startPair(t)
 	p.raft.role.Leader = p.other
-	p.replyWith(t, rules.Reply{})
+	p.replyWith(t, roster.HelloReply{})
 	// leave has the leader refuse the first removals with the given errors, and returns the node's state.
 	leave := func(refusals ...api.Kind) string {
 		p.script(func(m *nats.Msg) {
@@ -179,12 +178,12 @@ func TestLeave(t *testing.T) {
 		return p.data.Get().State
 	}
 	state := leave(api.KindBadRequest)
-	if state != rules.StateMember {
+	if state != roster.StateMember {
 		t.Errorf("after a final refusal, the node is %q", state)
 	}
 	// An attempt that has timed out may take effect, and the next one then finds no such member.
 	state = leave(api.KindTimeout, api.KindNotFound)
-	if state != rules.StateRemoved {
+	if state != roster.StateRemoved {
 		t.Errorf("after its removal, the node is %q", state)
 	}
 }
@@ -225,7 +224,7 @@ func TestRosterIsStoredAndRemovalStopsTheNode(t *testing.T) {
 			running = false
 		}
 	}
-	if !errors.Is(p.failed, cluster.ErrRemoved) || p.data.Get().State != rules.StateRemoved {
+	if !errors.Is(p.failed, cluster.ErrRemoved) || p.data.Get().State != roster.StateRemoved {
 		t.Errorf("the node stops with %v, and is %q", p.failed, p.data.Get().State)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -116,7 +115,7 @@ func (j *Manager) removeReplaced(ctx context.Context) {
 			return
 		}
 	}
-	if err := j.data.Update(func(m *rules.Membership) { m.Replaces = 0 }); err != nil {
+	if err := j.data.Update(func(m *roster.Membership) { m.Replaces = 0 }); err != nil {
 		j.Fail(err)
 	}
 }

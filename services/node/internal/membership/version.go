@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/wait"
@@ -78,10 +77,10 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 // agreed returns a roster of all members if they all support the newest cluster version. Otherwise it returns nil, and the names
 // of the members that are unreachable or too old. It does not wait for a member whose removal was requested.
 func (j *Manager) agreed(ctx context.Context) (ready *command.Roster, missing []string) {
-	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Supported()}
+	current, hello := j.data.Roster(), roster.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Supported()}
 	found := &command.Roster{Version: roster.Supported(), Members: []*command.Member{j.self}, Voters: current.Voters}
-	for id, r := range j.peers.Broadcast[rules.Reply](ctx, cluster.SubjectHello, hello) {
-		if r.Version >= roster.Supported() && r.State == rules.StateMember && r.Self.GetId() == id {
+	for id, r := range j.peers.Broadcast[roster.HelloReply](ctx, cluster.SubjectHello, hello) {
+		if r.Version >= roster.Supported() && r.State == roster.StateMember && r.Self.GetId() == id {
 			found.Members = append(found.Members, r.Self)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/resultcache"
 )
 
 // applier owns the state machine. It applies committed entries in order, answers the writes that proposed them, and notifies the
@@ -23,7 +22,7 @@ type applier struct {
 	// Each is 0 if there is no such item.
 	queued, taken atomic.Int64
 
-	resultcache.Cache // for member.Apply
+	resultCache // for member.Apply
 }
 
 func (a *applier) put(it member.ApplyItem) {
@@ -92,7 +91,7 @@ func (a *applier) Published(p *mvcc.Published, events []*kvpb.Event) {
 // through the mailbox, in order with the results of earlier and later applies.
 func (a *applier) adopt(m *mvcc.Machine, opened member.Applied) {
 	p := m.Published()
-	a.Cache = resultcache.Cache{} // the snapshot may include a purge, whose values must not stay in the cache
+	a.resultCache = resultCache{} // the snapshot may include a purge, whose values must not stay in the cache
 	a.Applied(opened)
 	a.node.machine.Store(m)
 	a.node.opts.Cluster.Learn(p.Roster)

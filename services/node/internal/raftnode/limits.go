@@ -5,7 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/replica"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
-	"github.com/kvorum/kvorum/internal/system/hostmem"
+	"github.com/kvorum/kvorum/internal/system/resources"
 )
 
 const (
@@ -41,7 +41,7 @@ const scarceWindowBytes = 3 << 20
 
 func tuning(scale timing.Scale) replica.Tuning {
 	t := replica.Tuning{Timing: scale}
-	if hostmem.Scarce() {
+	if resources.MemoryIsScarce() {
 		t.InflightBytes, t.ApplyBytes = scarceWindowBytes, scarceWindowBytes
 	}
 	return t

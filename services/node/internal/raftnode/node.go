@@ -47,10 +47,10 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/bus"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/system/background"
@@ -144,13 +144,13 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 }
 
 // Start creates the replica of a node whose stored membership is m.
-func (n *Node) Start(m rules.Membership, transport bus.Transport, network Network, observer Observer) (err error) {
+func (n *Node) Start(m roster.Membership, transport bus.Transport, network Network, observer Observer) (err error) {
 	var nonce [8]byte
 	_, _ = crand.Read(nonce[:]) // never fails
 	c := n.consensus
 	c.member, err = member.New(replica.Config{
 		ID: n.opts.ID, Nonce: binary.BigEndian.Uint64(nonce[:]), Log: watchedLog{n.opts.Store.Log(), n.damaged}, Applied: n.State().Index,
-		Replaced: m.State == rules.StateReplaced, MinTerm: m.MinTerm, Priority: n.opts.LeaderPriority,
+		Replaced: m.State == roster.StateReplaced, MinTerm: m.MinTerm, Priority: n.opts.LeaderPriority,
 		Rand: rand.Uint64, WallClock: func() int64 { return time.Now().UnixNano() },
 		Logger: raftLogger{n.opts.Log}, DiskBusy: n.appender.began.Load, Tuning: tuning(n.opts.Timing),
 	}, c.opened, n.Now())

@@ -15,9 +15,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/command"
-	rules "github.com/kvorum/kvorum/internal/core/joining"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/internal/core/replica"
+	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store/memstore"
 	"github.com/kvorum/kvorum/internal/system/background"
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -68,7 +68,7 @@ func TestSingleNode(t *testing.T) {
 			Log: slog.New(slog.DiscardHandler), Fail: func(err error) { t.Error(err) },
 		})
 		must.OK(t, err)
-		must.OK(t, n.Start(rules.Membership{}, s, nil, s))
+		must.OK(t, n.Start(roster.Membership{}, s, nil, s))
 		go n.Run()
 		if !wait.Until(ctx, func() bool { return s.seen("serving true") && s.seen("caught up") }) || n.Behind() {
 			t.Fatalf("it does not serve: %q", s.events)

@@ -19,7 +19,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
 // conflictEvery is how often the transfer of a snapshot to a standby is checked for whether it harms the voters: see
@@ -40,7 +39,7 @@ type snapshots struct {
 	// retention is the log retention of the last checkpoint. It belongs to the consensus goroutine.
 	retention replica.Retention
 
-	tasks progress.Tracker
+	tasks TaskTracker
 }
 
 // send streams the state that m describes, in a goroutine of its own.
@@ -73,7 +72,7 @@ func (s *snapshots) stream(m *raftpb.Message) error {
 		written <- err
 	}()
 	t := &transfer{Reader: pr, total: sized.GetIndex()}
-	defer s.track(progress.SendSnapshot, m.GetTo(), t)()
+	defer s.track(taskSendSnapshot, m.GetTo(), t)()
 	ctx, abandon := context.WithCancelCause(n.ctx)
 	defer abandon(nil)
 	go s.yieldToVoters(ctx, m.GetTo(), abandon)
@@ -117,7 +116,7 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 	m.Index = nil
 	n.Do(func(on *member.Member) { on.Replica.ReceivingSnapshot(index) })
 	n.opts.Log.Info("receiving a snapshot", "from", n.opts.Cluster.NameOf(from), "index", index, "totalBytes", t.total)
-	defer s.track(progress.ReceiveSnapshot, from, t)()
+	defer s.track(taskReceiveSnapshot, from, t)()
 	received, err := member.Import(t, n.opts.Store, m, from, n.opts.ID)
 	n.opts.Metrics.snapshot("received", err)
 	if err != nil {

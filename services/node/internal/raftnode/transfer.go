@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
 // transfer counts the bytes of a snapshot as they are read.
@@ -25,7 +24,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 // track reports the progress of a transfer until end is called.
 func (s *snapshots) track(kind string, peer uint64, t *transfer) (end func()) {
 	o := &s.node.opts
-	return s.tasks.Begin(o.Log, progress.Task{Kind: kind, Peer: o.Cluster.NameOf(peer), Bytes: func() (uint64, uint64) { return t.done.Load(), t.total }})
+	return s.tasks.Begin(o.Log, Task{Kind: kind, Peer: o.Cluster.NameOf(peer), Bytes: func() (uint64, uint64) { return t.done.Load(), t.total }})
 }
 
 // Transfers returns the progress of the snapshots that the node is sending or receiving.

@@ -58,7 +58,7 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 	for seed := range 40 {
 		rng, n := rand.New(rand.NewPCG(uint64(seed), 0)), &node{}
 		n.standing.Store(&Standing{})
-		r, err := New("one", clients, n)
+		r, err := NewRouter("one", clients, n)
 		must.OK(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		var running sync.WaitGroup
@@ -103,7 +103,7 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 	clients, n := startClients(t), &node{}
 	now := Standing{Role: replica.Role{Term: 5, Leader: 2}, Elected: "two"}
 	n.standing.Store(new(now))
-	r := must.In(t).Get(New("one", clients, n))
+	r := must.In(t).Get(NewRouter("one", clients, n))
 	must.OK(t, r.Start())
 	nc := must.In(t).Get(clients.Delegate())
 	sent := must.In(t).Get(nc.SubscribeSync("kvat.*." + api.SubjectBucketWrite))
@@ -136,7 +136,7 @@ func TestWayOfWritesToTheLeader(t *testing.T) {
 func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 	clients, n := startClients(t), &node{}
 	n.standing.Store(&Standing{Standby: true})
-	r := must.In(t).Get(New("one", clients, n))
+	r := must.In(t).Get(NewRouter("one", clients, n))
 	must.OK(t, r.Start())
 	inner := must.In(t).Get(clients.Internal())
 	for _, now := range []Standing{
@@ -168,7 +168,7 @@ func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
 func TestRoleChangesDuringTheDrain(t *testing.T) {
 	n := &node{}
 	n.standing.Store(&Standing{Role: replica.Role{Term: 5, Leader: 1, Leading: true, Serving: true}, Leader: "one", Reads: true})
-	r := must.In(t).Get(New("one", startClients(t), n))
+	r := must.In(t).Get(NewRouter("one", startClients(t), n))
 	must.OK(t, errors.Join(r.Start(), r.Leave(), r.Drain(t.Context())))
 
 	n.standing.Store(&Standing{Role: replica.Role{Term: 6, Leader: 2}, Leader: "two", Reads: true})

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -17,7 +17,7 @@ const clientsTimeoutMax = 4 * time.Second
 // count adds an answered request to the usage statistics of its user and connection. It skips a batch, because each of its parts
 // is counted. It also skips the routine reports, polls and status requests of Kvorum's own services.
 func (r *request) count(a wire.Answer, err error) {
-	c := clients.Answered{Principal: r.From, Received: len(r.Msg.Subject) + len(r.Msg.Data), Sent: len(a.Body), Err: err}
+	c := limits.Answered{Principal: r.From, Received: len(r.Msg.Subject) + len(r.Msg.Data), Sent: len(a.Body), Err: err}
 	if r.Parsed != nil {
 		c.Principal, c.Ask = r.Parsed.Principal, r.Parsed.Ask
 	} else if r.From == auth.Gateway {

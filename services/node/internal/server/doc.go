@@ -26,10 +26,10 @@
 //
 // # Who owns which state
 //
-// A request belongs to the goroutine that is currently handling it. The Server has little state of its own. Package admission has
-// the senders' shares of resources and the order of their writes. Package polls has the long polls, package waiters has the
-// requests that wait for locks, and package backups has the backups in progress. As the Raft node's observer, the Server passes
-// applied entries and changes of the node's role to the packages that need them (observer.go).
+// A request belongs to the goroutine that is currently handling it. The Server has little state of its own. Package limits has
+// the senders' shares of resources and the order of their writes. Package events has the long polls. The requests that wait for
+// locks are in locks.go, and the backups in progress in backup_progress.go. As the Raft node's observer, the Server passes applied
+// entries and changes of the node's role to the packages that need them (observer.go).
 //
 // Decisions 42 (overload) and 47 (stamps) in docs/internals/decisions explain the limits and the refusal of late copies.
 package server

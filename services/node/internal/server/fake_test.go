@@ -22,14 +22,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/node/internal/admission"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
-	"github.com/kvorum/kvorum/services/node/internal/stamper"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -171,13 +169,13 @@ func newTestServer(t testing.TB, st emptyStore) *testServer {
 	log := slog.New(slog.DiscardHandler)
 	fail := func(err error) { t.Errorf("the node stops: %v", err) }
 	o := Options{
-		Log: log, Fail: fail, Limits: mvcc.LimitsOf(nil), Raft: raft, Data: data, Floor: &stamper.Floor{}, CheckVersion: func() *api.Error { return nil },
+		Log: log, Fail: fail, Limits: mvcc.LimitsOf(nil), Raft: raft, Data: data, Floor: &routing.IDFloor{}, CheckVersion: func() *api.Error { return nil },
 		Auth:        authn.NewAuthenticator(t.Context(), authn.NewUsers(raft), new(atomic.Bool), nil, authn.Tokens{}),
 		Maintenance: maintenance.New(maintenance.Options{Log: log, Fail: fail}, raft, data, nil),
-		Usage:       clients.Members{Ledger: clients.New("a", raft.State, nil)},
+		Usage:       limits.Members{Ledger: limits.NewLedger("a", raft.State, nil)},
 	}
 	s.Server = &Server{
-		Options: o, ctx: t.Context(), stages: stages(), handlers: operations(), admission: admission.New(),
+		Options: o, ctx: t.Context(), stages: stages(), handlers: operations(), admission: limits.NewAdmission(),
 		gathered: fair.NewPool(gatheredShare), stats: natsbus.NewStats(routing.Endpoints()),
 	}
 	return s

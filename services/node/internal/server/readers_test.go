@@ -14,9 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/node/internal/admission"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -33,14 +32,14 @@ func newTestReads() *testReads {
 	raft.term.Store(1)
 	o := Options{
 		Raft: raft, Data: &cluster.Metadata{View: &cluster.View{}}, Fail: func(error) {},
-		Usage: clients.Members{Ledger: clients.New("a", raft.State, nil)},
+		Usage: limits.Members{Ledger: limits.NewLedger("a", raft.State, nil)},
 	}
 	return &testReads{stats, &Server{Options: o, stats: stats, gathered: fair.NewPool(gatheredShare)}}
 }
 
 // read is a read that looks at so many times what it asks to go on for.
 func (t *testReads) read(timeout time.Duration, steps int, serve func() error) *readRequest {
-	r := &readRequest{request: &request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now(), timeout: timeout, server: t.server, to: toBus{}, ticket: admission.New().Ticket()}}
+	r := &readRequest{request: &request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now(), timeout: timeout, server: t.server, to: toBus{}, ticket: limits.NewAdmission().Ticket()}}
 	r.serve = func(*request, *mvcc.Published) (wire.Answer, error) {
 		for range steps {
 			if err := r.Spend(0); err != nil {
@@ -136,7 +135,7 @@ func TestDamagedDataStopsTheNode(t *testing.T) {
 		stopped := false
 		s := newTestReads().server
 		s.Fail = func(error) { stopped = true }
-		r := &readRequest{request: &request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now(), timeout: time.Hour, server: s, to: toBus{}, ticket: admission.New().Ticket()},
+		r := &readRequest{request: &request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now(), timeout: time.Hour, server: s, to: toBus{}, ticket: limits.NewAdmission().Ticket()},
 			serve: func(*request, *mvcc.Published) (wire.Answer, error) { return wire.Answer{}, c.err }}
 		r.Run(nil)
 		if stopped != c.stops {

@@ -13,14 +13,14 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/services/node/internal/relay"
+	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // sendRelayed serves a message of the connection that send uses, to which a relay has added an id.
 func (s *testServer) sendRelayed(m *nats.Msg, waited time.Duration) *replies {
 	got := new(replies)
-	r := s.fromRelay(wire.Find(m.Subject), &relay.Record{Waited: waited, AddedID: "added", Subject: m.Subject, Reply: "_INBOX.a.2", Header: m.Header, Data: m.Data})
+	r := s.fromRelay(wire.Find(m.Subject), &routing.RelayRecord{Waited: waited, AddedID: "added", Subject: m.Subject, Reply: "_INBOX.a.2", Header: m.Header, Data: m.Data})
 	r.to = toService(func(reply *nats.Msg) { *got = append(*got, reply) })
 	r.advance()
 	return got
@@ -67,7 +67,7 @@ func TestAddedIDDoesNotShortenTheWaitBehindLargeWrites(t *testing.T) {
 func TestWriteIsBoundToTheTermOfItsMessage(t *testing.T) {
 	s := newTestServer(t, openEmptyStore(t))
 	s.raft.term.Store(7)
-	s.ServeRelayed([]relay.Relayed{{Subject: api.SubjectPut + "relayed", Header: nats.Header{}, Term: 5}})
+	s.ServeRelayed([]routing.Relayed{{Subject: api.SubjectPut + "relayed", Header: nats.Header{}, Term: 5}})
 	m := batchOf(put("part"))
 	m.Header.Set(stamp.HeaderTerm, "6")
 	s.sendTo(wire.Find(m.Subject), "", m)

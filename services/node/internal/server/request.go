@@ -13,17 +13,17 @@ import (
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/node/internal/admission"
+	"github.com/kvorum/kvorum/services/node/internal/audit"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
-	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // request is one request of a client. It is owned and handled by one goroutine at a time. Only answering it is safe from several
 // goroutines, such as a timer's: the first answer is sent, and later ones are ignored.
 type request struct {
-	requestlog.Request
+	audit.Request
 	op          *wire.Operation
 	principal   string          // who makes the request: From, or the user of its token
 	timeout     time.Duration   // how long the request may take, counted from Began
@@ -37,7 +37,7 @@ type request struct {
 	uncounted   bool            // the request appears in no metric and no log
 	state       *mvcc.Published // the state that authenticate or authorize used last; nil once the handler runs
 	stamp       requestStamp
-	ticket      admission.Ticket
+	ticket      limits.Ticket
 	reservation maintenance.Reservation // the disk space that its command may take
 	to          destination
 	replyLimit  int // the largest reply, with headers, that can reach the client; 0 for the limit of the bus

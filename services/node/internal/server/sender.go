@@ -71,7 +71,7 @@ func (r *request) service(principal string) bool {
 // Sender implements raftnode.Scheduled.
 func (r *request) Sender() fair.Sender { return r.ticket.Sender() }
 
-// HasAddedID implements waiters.Request.
+// HasAddedID implements waitingRequest.
 func (r *request) HasAddedID() bool { return r.AddedID }
 
 // Priority implements raftnode.Scheduled.

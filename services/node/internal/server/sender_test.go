@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/node/internal/admission"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -66,7 +66,7 @@ func TestOnlyRefusalsByQuotasAreDelayed(t *testing.T) {
 		"a batch with a success": {[]*api.Error{past, nil, past}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) { // with virtual time
-			began, s, control, replies := time.Now(), newTestReads().server, admission.New(), make(toGateway, 1)
+			began, s, control, replies := time.Now(), newTestReads().server, limits.NewAdmission(), make(toGateway, 1)
 			admitted := func() *request {
 				m := &nats.Msg{Subject: api.SubjectPut + "a", Reply: "_INBOX.a"}
 				r := &request{

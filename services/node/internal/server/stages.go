@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
 	"github.com/kvorum/kvorum/libs/shared/usage"
-	"github.com/kvorum/kvorum/services/node/internal/admission"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -72,9 +72,9 @@ func queue(r *request) error {
 	if r.batch() != nil || !r.server.admission.MayWait(r.unparsed()) {
 		return nil
 	}
-	queued, err := r.ticket.Queue(admission.Write{
+	queued, err := r.ticket.Queue(limits.Write{
 		Request:  r.unparsed(),
-		Source:   admission.Source{Principal: r.From, Connection: r.connection()},
+		Source:   limits.WriteSource{Principal: r.From, Connection: r.connection()},
 		Identify: func() fair.Sender { return r.identify(r.From) },
 		Dispatch: func() { leaveQueue(r) },
 	})
@@ -258,6 +258,6 @@ func (r *request) catchUp(resume func()) {
 }
 
 // unparsed returns what admission needs to know about a request before it is parsed.
-func (r *request) unparsed() admission.Request {
-	return admission.Request{Op: r.op, Body: r.Msg.Data, InBatch: r.batch() != nil}
+func (r *request) unparsed() limits.Request {
+	return limits.Request{Op: r.op, Body: r.Msg.Data, InBatch: r.batch() != nil}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/fair"
-	"github.com/kvorum/kvorum/services/node/internal/admission"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -27,9 +27,9 @@ const success api.Kind = ""
 
 // useShare takes a sender's whole share of the memory for writes, until the returned function is called.
 func (s *testServer) useShare(sender fair.Sender) (release func()) {
-	var tickets []*admission.Ticket
+	var tickets []*limits.Ticket
 	for _, size := range []int{1 << 20, 0} {
-		write := admission.Request{Op: wire.Find(api.SubjectPut + "a"), Body: make([]byte, size)}
+		write := limits.Request{Op: wire.Find(api.SubjectPut + "a"), Body: make([]byte, size)}
 		for {
 			ticket := s.admission.Ticket()
 			ticket.SetSender(sender)

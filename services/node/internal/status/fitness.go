@@ -6,7 +6,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/member"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/partition"
 )
 
 // subjectFanOutPing is a subject to which every fan-out subscribes.
@@ -32,7 +31,7 @@ func (s *Reporter) ReportFitness(ctx context.Context) {
 		})
 	}
 	defer report(fitness{})
-	for range wait.Every(ctx, partition.Tick) {
+	for range wait.Every(ctx, partitionTick) {
 		voters := reachedVoters(s.partitionView(), s.Alarms(), s.Maintenance.Space.LowDisk())
 		fanOut := s.Clients.Interest(subjectFanOutPing)
 		if fanOut {
@@ -45,7 +44,7 @@ func (s *Reporter) ReportFitness(ctx context.Context) {
 // reachedVoters returns the number of voters that a node reaches, itself included. A voter counts only if the requests of its
 // clients would reach this node too. The result is 0 if this node is not ready or lacks disk space. An exceeded storage quota is
 // ignored: all nodes usually exceed the quota together, so no other node could take over.
-func reachedVoters(view partition.View, alarms []string, lowDisk bool) int {
+func reachedVoters(view partitionView, alarms []string, lowDisk bool) int {
 	if lowDisk || readiness(alarms) != nil {
 		return 0
 	}

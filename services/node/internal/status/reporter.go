@@ -1,5 +1,8 @@
-// Package status reports on a node. It gives clients the node's status and diagnostics, tells health probes whether the node is
-// ready, and tells Raft whether the node is fit to lead. None of that needs a quorum.
+// Package status judges a node's health, and reports it. It gives clients the node's status and diagnostics, tells health probes
+// whether the node is ready, and tells Raft whether the node is fit to lead. None of that needs a quorum.
+//
+// When the node is partitioned, it moves its clients to other nodes (partition_detector.go). [Policies] compares the node's
+// settings with those of the cluster's other programs.
 package status
 
 import (
@@ -13,18 +16,16 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/limits"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
-	"github.com/kvorum/kvorum/services/node/internal/partition"
-	"github.com/kvorum/kvorum/services/node/internal/policies"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/internal/subscribers"
 )
 
-// Options are the settings and the components that a Reporter reports on.
-type Options struct {
+// ReporterOptions are the settings and the components that a Reporter reports on.
+type ReporterOptions struct {
 	Version        string
 	EtcdURLs       []string // the URLs of the etcd gateway in this process
 	Exposed        []string // listeners beyond loopback that require no certificate, with --allow-anonymous
@@ -44,16 +45,16 @@ type Options struct {
 	Clients     *natsbus.ClientBus
 	Members     *membership.Manager
 	Maintenance *maintenance.Tasks
-	Usage       clients.Members
-	Policies    *policies.Registry
+	Usage       limits.Members
+	Policies    *Policies
 	Subscribers *subscribers.Delivery
 }
 
 // Reporter gathers the status of one node. Its methods may be called from any goroutine.
 type Reporter struct {
-	Options
+	ReporterOptions
 	ctx                 context.Context
-	statuses, diagnoses *wait.Queue[question] // the waiting requests; package admission bounds their number
+	statuses, diagnoses *wait.Queue[question] // the waiting requests; package limits bounds their number
 	prober              addressProber
 	partitioned         atomic.Bool
 	fanOutSeen          atomic.Int64 // when there last was a route to a fan-out: Unix milliseconds, or 0
@@ -65,16 +66,16 @@ type question struct {
 	answer func(*kvpb.StatusResponse, error)
 }
 
-// New returns a reporter that lives until ctx ends.
-func New(ctx context.Context, o Options) *Reporter {
-	return &Reporter{Options: o, ctx: ctx, statuses: wait.NewQueue[question](), diagnoses: wait.NewQueue[question]()}
+// NewReporter returns a reporter that lives until ctx ends.
+func NewReporter(ctx context.Context, o ReporterOptions) *Reporter {
+	return &Reporter{ReporterOptions: o, ctx: ctx, statuses: wait.NewQueue[question](), diagnoses: wait.NewQueue[question]()}
 }
 
 // Start starts the reporter's goroutines in wg.
 func (s *Reporter) Start(wg *sync.WaitGroup) {
 	wg.Go(func() { s.answerTogether(s.statuses, s.gatherStatus) })
 	wg.Go(func() { s.answerTogether(s.diagnoses, s.gatherDiagnostics) })
-	wg.Go(func() { partition.Watch(s.ctx, s.Timing, s.partitioned.Store, s.partitionView, s.Clients, s.Log) })
+	wg.Go(func() { watchPartition(s.ctx, s.Timing, s.partitioned.Store, s.partitionView, s.Clients, s.Log) })
 	wg.Go(s.warnIfOpen)
 }
 

@@ -10,7 +10,7 @@ import (
 // Requests share a status, but not one that is older than they are.
 func TestWaitingRequestsShareAStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, answered := New(t.Context(), Options{}), 0
+		s, answered := NewReporter(t.Context(), ReporterOptions{}), 0
 		statuses := make(chan *kvpb.StatusResponse)
 		defer close(statuses)
 		go s.answerTogether(s.statuses, func() (*kvpb.StatusResponse, error) { return <-statuses, nil })

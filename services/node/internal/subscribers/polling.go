@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/shared/position"
 	"github.com/kvorum/kvorum/libs/shared/wait"
-	"github.com/kvorum/kvorum/services/node/internal/followers"
+	"github.com/kvorum/kvorum/services/node/internal/events"
 )
 
 const (
@@ -111,7 +111,7 @@ func (p *poller) checkSubscribers() {
 	})
 	// While no fan-out serves this node, keep the history only as long as for any other reader of the event feed that has stopped
 	// polling.
-	hold := subscribers && time.Since(p.servedAt) < followers.SilenceMax
+	hold := subscribers && time.Since(p.servedAt) < events.FollowerSilenceMax
 	if !hold {
 		needed = position.Future
 	}

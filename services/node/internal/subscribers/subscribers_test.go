@@ -40,7 +40,7 @@ func startNodeOf(t *testing.T, routeTLS *tls.Config, uid string) *node {
 		Name: "n", ClusterName: "c", Secret: "secret", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", RouteTLS: routeTLS, Logger: log,
 	}))
 	t.Cleanup(bus.Close)
-	n.Delivery = must.In(t).Get(New(Options{Name: "n", KnownUID: uid, Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
+	n.Delivery = must.In(t).Get(NewDelivery(DeliveryOptions{Name: "n", KnownUID: uid, Clients: bus, Log: log, State: func() *mvcc.Published { return &mvcc.Published{Revision: n.revision.Load(), Purged: n.purged.Load()} }}))
 	n.onOffer(&nats.Msg{Data: []byte(`{"fanout":"w"}`)})
 	waittest.Run(t, func(ctx context.Context) error { n.keepRoute(ctx); return nil })
 	return n

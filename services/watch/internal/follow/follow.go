@@ -28,8 +28,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/feed"
 	"github.com/kvorum/kvorum/internal/protocol/delivery"
-	"github.com/kvorum/kvorum/internal/protocol/feedstream"
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/longpoll"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/position"
@@ -53,7 +52,7 @@ type Options struct {
 type Reader struct {
 	Options
 	feed    *feed.Follower
-	stream  feedstream.Receiver
+	stream  longpoll.StreamReceiver
 	limit   AdaptiveTimeout
 	hurried wait.Signal
 	started time.Time // the time that corresponds to fanout.Instant 0
@@ -216,7 +215,7 @@ func (s streaming) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nat
 	}
 	s.stream.Close()
 	if s.holds((*fanout.Demand).Unwatched) { // on a narrow link, large pages would take the bandwidth that Raft needs
-		return s.Nodes.With(largepage.Header).RequestMsgWithContext(ctx, m)
+		return s.Nodes.With(longpoll.HeaderWithhold).RequestMsgWithContext(ctx, m)
 	}
 	return s.Nodes.RequestMsgWithContext(ctx, m)
 }

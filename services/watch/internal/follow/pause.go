@@ -7,7 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/fanout"
 	"github.com/kvorum/kvorum/internal/feed"
-	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/internal/protocol/longpoll"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/position"
 )
@@ -28,7 +28,7 @@ func (f *Reader) take(page *kvpb.FeedResponse) error {
 	if !pause {
 		return nil
 	}
-	if largepage.Withheld(page) {
+	if longpoll.Withheld(page) {
 		f.skipTo(page)
 	}
 	return errPause
@@ -60,7 +60,7 @@ func (f *Reader) skip(ctx context.Context) bool {
 	defer cancel()
 	s, _ := f.Latest()
 	request := &kvpb.FeedRequest{After: position.Wire(s.Through()), MaxBytes: 1}
-	page, err := feed.Ask(ctx, f.named(f.Nodes.With(largepage.Header)), feed.SubjectLeader, request)
+	page, err := feed.Ask(ctx, f.named(f.Nodes.With(longpoll.HeaderWithhold)), feed.SubjectLeader, request)
 	skips := err == nil && f.holds(func(d *fanout.Demand, now fanout.Instant) bool { return d.Skips(s.Through(), page, now) })
 	if skips {
 		f.skipTo(page)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/markdown"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
@@ -101,13 +101,13 @@ func (r *report) short() (string, error) {
 }
 
 func (r *report) caption() string {
-	return fmt.Sprintf("One run on %s. Machine: %s. Versions: %s.\n", r.began.UTC().Format(time.DateOnly), procs.Machine(), page.Versions(r.versions))
+	return fmt.Sprintf("One run on %s. Machine: %s. Versions: %s.\n", r.began.UTC().Format(time.DateOnly), procs.Machine(), markdown.Versions(r.versions))
 }
 
 // save writes the pages whose paths are not empty.
-func (r *report) save(markdown, summary string) (err error) {
-	if markdown != "" {
-		err = page.Replace(markdown, "Slow links, disks and processors", r.full())
+func (r *report) save(pagePath, summary string) (err error) {
+	if pagePath != "" {
+		err = markdown.Replace(pagePath, "Slow links, disks and processors", r.full())
 	}
 	if err != nil || summary == "" {
 		return err
@@ -116,7 +116,7 @@ func (r *report) save(markdown, summary string) (err error) {
 	if err != nil {
 		return err
 	}
-	return page.ReplaceSection(summary, "degraded", text)
+	return markdown.ReplaceSection(summary, "degraded", text)
 }
 
 func millis(durations ...time.Duration) string {

@@ -3,16 +3,16 @@ package drivers
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/tools/bench/internal/relay"
+	"github.com/kvorum/kvorum/tools/bench/internal/latency"
 )
 
 // Distant is a system whose servers can communicate through a relay. Through takes effect at the next start.
 // With a nil relay, the servers connect to each other directly.
-type Distant interface{ Through(*relay.Relay) }
+type Distant interface{ Through(*latency.Relay) }
 
-func (k *Kvorum) Through(r *relay.Relay) { k.relay = r }
+func (k *Kvorum) Through(r *latency.Relay) { k.relay = r }
 
-func (e *Etcd) Through(r *relay.Relay) { e.relay = r }
+func (e *Etcd) Through(r *latency.Relay) { e.relay = r }
 
 // Zoned is the name of Kvorum with one fan-out in the zone of each node. Zones exist only behind a relay.
 const Zoned = "kvorum-zones"

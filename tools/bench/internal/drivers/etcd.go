@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
+	"github.com/kvorum/kvorum/tools/bench/internal/latency"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
-	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 )
 
 // Etcd is three members, or as many as a row says, of stock etcd with its default settings, but for the
@@ -29,7 +29,7 @@ type Etcd struct {
 	URLs  []string
 	user  string // whom sessions log in as; see users.go
 	nodes int    // 0 for three
-	relay *relay.Relay
+	relay *latency.Relay
 }
 
 func (e *Etcd) Name() string          { return "etcd" }

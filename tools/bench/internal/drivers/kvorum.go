@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/latency"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
-	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 )
 
 // Kvorum is three storage nodes, or as many as a row says, and a fan-out with a
@@ -34,7 +34,7 @@ type Kvorum struct {
 	Flags    []string // more of the nodes
 	// leafPorts is where the nodes accept leaf nodes.
 	leafPorts []string
-	relay     *relay.Relay
+	relay     *latency.Relay
 	// fanOutPerZone places fan-out i in the zone of node i. Otherwise the fan-outs are far from all nodes.
 	fanOutPerZone bool
 }

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/markdown"
 	"github.com/kvorum/kvorum/tools/bench/internal/pattern"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
@@ -89,7 +89,7 @@ func Run(ctx context.Context, args []string) error {
 			return fmt.Errorf("%d keys: %w", keys, err)
 		}
 	}
-	text := fmt.Sprintf("n is %d and %d. %s. %s. The run took %v.\n%s", o.keys, factor*o.keys, page.Versions(versions), procs.Machine(),
+	text := fmt.Sprintf("n is %d and %d. %s. %s. The run took %v.\n%s", o.keys, factor*o.keys, markdown.Versions(versions), procs.Machine(),
 		time.Since(began).Round(time.Second), tables(results))
 	fmt.Print(text)
 	for _, r := range results {
@@ -98,7 +98,7 @@ func Run(ctx context.Context, args []string) error {
 	if err != nil || o.markdown == "" {
 		return err
 	}
-	return page.Replace(o.markdown, "Growth", text)
+	return markdown.Replace(o.markdown, "Growth", text)
 }
 
 // measureSize starts and fills the servers, and measures all rows, stage by stage. The peers run only at the larger size.

@@ -21,8 +21,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
-	"github.com/kvorum/kvorum/internal/svc/spelling"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
 )
 
@@ -166,7 +165,7 @@ func resourceNames(dir string) (names []string, err error) {
 
 // decode reads a TOML file into v, and returns the settings for which v has no field.
 func decode(path string, v any) (unknown []string, err error) {
-	data, err := textfile.Read(path)
+	data, err := input.ReadTextFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +188,7 @@ func decode(path string, v any) (unknown []string, err error) {
 func checkSpelling(unknown []string, known ...string) error {
 	for _, name := range unknown {
 		for _, meant := range known {
-			if spelling.OneEditApart(strings.ToLower(strings.TrimPrefix(name, "template.")), meant) {
+			if input.OneEditApart(strings.ToLower(strings.TrimPrefix(name, "template.")), meant) {
 				return fmt.Errorf("unknown setting %s: did you mean %s?", name, meant)
 			}
 		}

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/render"
 )
@@ -89,7 +89,7 @@ func readResource(c Config, name string) (r *resource, unknown []string, err err
 
 func (d definition) file(c Config) (f filesync.Single, err error) {
 	f.Reload = hook.Command{Name: "reload_cmd", Line: d.Reload, Timeout: c.HookTimeout, Output: c.ReloadOutput, Logf: c.Logf}
-	f.Attributes = keydir.Attributes{UID: cmp.Or(d.UID, new(os.Geteuid())), GID: cmp.Or(d.GID, new(os.Getegid())), Public: true}
+	f.Attributes = keyfile.FileAttributes{UID: cmp.Or(d.UID, new(os.Geteuid())), GID: cmp.Or(d.GID, new(os.Getegid())), Public: true}
 	if *f.Attributes.UID < 0 || *f.Attributes.GID < 0 {
 		return f, errors.New("uid and gid must not be negative")
 	}
@@ -165,7 +165,7 @@ func (r *resource) update(ctx context.Context, keys keyset.Set) error {
 
 // render renders the resource's template. It reads the template file each time, because another resource may write that file.
 func (r *resource) render(ctx context.Context, keys keyset.Set) ([]byte, error) {
-	text, err := textfile.ReadRaw(r.source)
+	text, err := input.ReadRawFile(r.source)
 	if err != nil {
 		return nil, err
 	}

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
 // These paths are relative to the directory that kvorum sync writes.
 const (
-	statePath   = keydir.StateName
+	statePath   = keyfile.DirStateName
 	lockPath    = statePath + "/lock"
 	journalPath = statePath + "/journal"
 	tempPath    = statePath + "/tmp"    // new files, until they are renamed
@@ -26,13 +26,13 @@ type dir struct {
 	root       *os.Root
 	lock       *os.File
 	device     uint64 // the device that holds statePath
-	attributes keydir.Attributes
+	attributes keyfile.FileAttributes
 	journal    *journal
 	// beforeStep is called before each change that is visible in the directory. Tests use it to inject failures.
 	beforeStep func() error
 }
 
-func openDir(path string, attributes keydir.Attributes) (_ *dir, err error) {
+func openDir(path string, attributes keyfile.FileAttributes) (_ *dir, err error) {
 	d := &dir{attributes: attributes, beforeStep: func() error { return nil }}
 	if d.path, err = filepath.Abs(path); err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/render"
 )
@@ -27,7 +27,7 @@ type Config struct {
 	Others        []string   // further prefixes that templates read
 	Keys          []string   // single keys that templates read
 	Templates     []Template // if empty, there is one file for each key
-	Attributes    keydir.Attributes
+	Attributes    keyfile.FileAttributes
 	Check, Reload hook.Command
 	AllowEmpty    bool
 	Logf          func(format string, args ...any)

@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
@@ -25,14 +25,14 @@ func (s *Syncer) renderFolder(t Template, next keyset.Set) (files []file, err er
 		return nil, fmt.Errorf("%q would have no files (--allow-empty accepts that)", t.Name+"/")
 	}
 	// The directory is not in the journal, so it outlasts its last file. A program that is told to read it may fail without it.
-	if _, info, err := keydir.Inspect(s.dir.root, t.Name); err == nil && info == nil {
+	if _, info, err := keyfile.InspectFile(s.dir.root, t.Name); err == nil && info == nil {
 		if err := s.Attributes.MkdirAll(s.dir.root, t.Name); err != nil {
 			return nil, err
 		}
 	}
 	names := map[string]bool{}
 	for _, f := range rendered {
-		if keydir.CheckName("", f.Name) != nil { // the name may come from a key
+		if keyfile.CheckFileName("", f.Name) != nil { // the name may come from a key
 			return nil, fmt.Errorf("the template for %q has the invalid file name %.300q", t.Name+"/", f.Name)
 		}
 		at := path.Join(t.Name, f.Name)
@@ -42,7 +42,7 @@ func (s *Syncer) renderFolder(t Template, next keyset.Set) (files []file, err er
 		names[at], files = true, append(files, file{name: at, data: f.Data})
 	}
 	for _, f := range files {
-		for parent := range keydir.Parents(f.name) {
+		for parent := range keyfile.ParentDirs(f.name) {
 			if names[parent] {
 				return nil, fmt.Errorf("%q cannot be both a file and the directory of %q", parent, f.name)
 			}

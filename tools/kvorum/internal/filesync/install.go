@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
 // syncBatch is the number of files that are synced concurrently.
@@ -136,7 +136,7 @@ func (d *dir) removeEmptyDirs(c *commit) (removed []name) {
 	for _, f := range c.Write {
 		candidates[f.Name] = true
 		if d.journal.dirs[f.Name] {
-			_ = keydir.Walk(d.root, string(f.Name), func(below string, _ fs.DirEntry) error { // if this fails, the rename reports what is in its way
+			_ = keyfile.WalkDir(d.root, string(f.Name), func(below string, _ fs.DirEntry) error { // if this fails, the rename reports what is in its way
 				candidates[name(below)] = true
 				return nil
 			})
@@ -156,7 +156,7 @@ func (d *dir) removeEmptyDirs(c *commit) (removed []name) {
 func parentsOf(files []owned) map[name]bool {
 	parents := map[name]bool{}
 	for _, f := range files {
-		for parent := range keydir.Parents(string(f.Name)) {
+		for parent := range keyfile.ParentDirs(string(f.Name)) {
 			parents[name(parent)] = true
 		}
 	}

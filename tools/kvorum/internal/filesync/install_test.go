@@ -11,14 +11,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
 type tree = map[string]string
 
 func open(t *testing.T, path string) *dir {
 	t.Helper()
-	d, err := openDir(path, keydir.Attributes{})
+	d, err := openDir(path, keyfile.FileAttributes{})
 	if err == nil {
 		err = d.repair()
 	}
@@ -51,7 +51,7 @@ func update(d *dir, want tree) error {
 
 func read(t *testing.T, path string) tree {
 	t.Helper()
-	entries, err := keydir.Read(path)
+	entries, err := keyfile.ReadDir(path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
@@ -70,15 +70,15 @@ func (s *Syncer) mirror(next *client.Snapshot) (files []file, err error) {
 }
 
 func (s *Syncer) checkKey(keys *client.Snapshot, name string) error {
-	if err := keydir.CheckName(s.Prefix, name); err != nil {
+	if err := keyfile.CheckFileName(s.Prefix, name); err != nil {
 		return err
 	}
 	for below := range keys.List(s.Prefix + name + "/") {
-		return keydir.ErrFileAndDirectory(s.Prefix+name, below.Key)
+		return keyfile.ErrFileAndDirectory(s.Prefix+name, below.Key)
 	}
-	for parent := range keydir.Parents(name) {
+	for parent := range keyfile.ParentDirs(name) {
 		if _, found := keys.Get(s.Prefix + parent); found {
-			return keydir.ErrFileAndDirectory(s.Prefix+parent, s.Prefix+name)
+			return keyfile.ErrFileAndDirectory(s.Prefix+parent, s.Prefix+name)
 		}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
 // file is one file that is to be written or deleted.
@@ -88,7 +88,7 @@ func (d *dir) planDelete(p *plan, file string) error {
 
 // written reports whether there is a regular file, and whether it has the content that sync wrote.
 func (d *dir) written(f owned) (exists, ours bool) {
-	at, info, err := keydir.Inspect(d.root, string(f.Name))
+	at, info, err := keyfile.InspectFile(d.root, string(f.Name))
 	if err != nil || info == nil || at != string(f.Name) || info.IsDir() {
 		return false, false
 	}
@@ -101,7 +101,7 @@ func (d *dir) planWrite(p *plan, f file) error {
 	if !f.permanent {
 		written.Sum = sumOf(f.data)
 	}
-	at, info, err := keydir.Inspect(d.root, f.name)
+	at, info, err := keyfile.InspectFile(d.root, f.name)
 	switch {
 	case err != nil:
 		return err
@@ -109,14 +109,14 @@ func (d *dir) planWrite(p *plan, f file) error {
 	case p.deleted[at], info.IsDir() && d.emptied(p, at):
 		info = nil
 	case at != f.name || info.IsDir():
-		return keydir.ErrInTheWay(f.name, at)
-	case keydir.Holds(d.root, f.name, info, f.data) && d.attributes.Match(info):
+		return keyfile.ErrInTheWay(f.name, at)
+	case keyfile.FileHolds(d.root, f.name, info, f.data) && d.attributes.Match(info):
 		if d.journal.files[written.Name] != written.Sum {
 			p.Adopt = append(p.Adopt, written)
 		}
 		return nil
 	}
-	for parent := range keydir.Parents(f.name) {
+	for parent := range keyfile.ParentDirs(f.name) {
 		if len(parent) >= len(at) {
 			p.mkdir[name(parent)] = true
 		}
@@ -132,7 +132,7 @@ func (d *dir) planWrite(p *plan, f file) error {
 
 // emptied reports whether kvorum sync created a directory, and the plan deletes everything in it.
 func (d *dir) emptied(p *plan, dir string) bool {
-	return d.journal.dirs[name(dir)] && keydir.Walk(d.root, dir, func(below string, e fs.DirEntry) error {
+	return d.journal.dirs[name(dir)] && keyfile.WalkDir(d.root, dir, func(below string, e fs.DirEntry) error {
 		if p.deleted[below] || (e.IsDir() && d.journal.dirs[name(below)]) {
 			return nil
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/shared/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
 // lockPause is the pause between attempts to lock a file that another process is updating.
@@ -24,14 +24,14 @@ const lockPause = 100 * time.Millisecond
 // is due.
 type Single struct {
 	Path       string // absolute
-	Attributes keydir.Attributes
+	Attributes keyfile.FileAttributes
 	// Check returns the command that validates a new version of the file. path names that version, in the same directory.
 	Check  func(path string) (hook.Command, error)
 	Reload hook.Command
 }
 
 func (s *Single) sibling(suffix string) string {
-	return keydir.StateName + "." + filepath.Base(s.Path) + "." + suffix
+	return keyfile.DirStateName + "." + filepath.Base(s.Path) + "." + suffix
 }
 
 // Lock creates the file's directory, and waits until no other process is updating the file. It calls waiting once if it has to

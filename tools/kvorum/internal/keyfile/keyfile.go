@@ -1,9 +1,3 @@
-// Package keyfile reads sets of keys from JSON, YAML, TOML, INI, Java properties and .env files and
-// from the output of "consul kv export", and writes them as JSON, YAML and .env. Parsing what
-// Encode wrote gives the same keys and values.
-//
-// Nested maps become path segments. A scalar keeps its text, a list is stored as one JSON value, and null means that there is no
-// key. Every error names its place in the file.
 package keyfile
 
 import (
@@ -18,8 +12,8 @@ import (
 const (
 	// MaxBytes bounds a file, and all keys and values together after YAML aliases are expanded.
 	MaxBytes = 64 << 20
-	// MaxKeys bounds the number of keys, including those without a value.
-	MaxKeys = 100_000
+	// maxKeys bounds the number of keys, including those without a value.
+	maxKeys = 100_000
 	// maxDepth bounds the nesting of maps, and of lists in YAML.
 	maxDepth = 32
 	// maxNodes bounds the nodes of a YAML document after aliases are expanded.

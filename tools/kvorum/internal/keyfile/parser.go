@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/input"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -38,7 +38,7 @@ func (p *parser) decode(f File) (err error) {
 	if f.Format.small() && len(f.Data) > maxSmallBytes {
 		return p.tooLarge(0, maxSmallBytes, "bytes in a "+string(f.Format)+" file")
 	}
-	if p.text, err = textfile.Decode(f.Data); err != nil {
+	if p.text, err = input.DecodeText(f.Data); err != nil {
 		return p.errorf(0, "%v", err)
 	}
 	if f.Format == Properties && !utf8.Valid(p.text) { // as in Java's resource bundles
@@ -90,8 +90,8 @@ func (p *parser) count(line int, key string, valueBytes int) error {
 		return p.tooLarge(line, api.MaxKeyBytes, "bytes in a key")
 	case valueBytes > api.MaxRequestBytes:
 		return p.valueTooLarge(line, key)
-	case p.keys > MaxKeys:
-		return p.tooLarge(line, MaxKeys, "keys")
+	case p.keys > maxKeys:
+		return p.tooLarge(line, maxKeys, "keys")
 	case p.bytes > MaxBytes:
 		return p.tooLarge(line, MaxBytes, "bytes of keys and values")
 	}

@@ -26,7 +26,7 @@ func encodeYAML(tree []member, entries []Entry, style Style, pieceKeys int) ([]b
 	for _, entry := range entries {
 		size += len(entry.Key) + len(entry.Value)
 	}
-	if len(entries) <= MaxKeys && size <= MaxBytes {
+	if len(entries) <= maxKeys && size <= MaxBytes {
 		if text, err := e.encode(); !errors.Is(err, errMisread) {
 			return text, err
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/quotas"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -165,7 +164,7 @@ func (a *Applier) storeBucket(next *kvpb.Bucket) error {
 }
 
 // changeQuota updates the quota of a bucket if its max_bytes has changed. old is nil for a new bucket.
-func (a *Applier) changeQuota(name string, old *stored, maxBytes int64) error {
+func (a *Applier) changeQuota(name string, old *storedBucket, maxBytes int64) error {
 	if (old == nil && maxBytes == 0) || (old != nil && old.Settings.MaxBytes == maxBytes) {
 		return nil
 	}
@@ -173,13 +172,13 @@ func (a *Applier) changeQuota(name string, old *stored, maxBytes int64) error {
 }
 
 // removeBucket deletes a bucket's row and its retention rule. The command must not fail afterwards.
-func (a *Applier) removeBucket(old *stored) error {
+func (a *Applier) removeBucket(old *storedBucket) error {
 	a.store.DeleteRow(rowKey(old.Name))
 	a.digest(old.Name, nil)
 	a.buckets = maps.Clone(a.buckets)
 	delete(a.buckets, old.Name)
 	a.removals = a.removals.with(old.Name, nil, nil)
-	return cmp.Or(a.changeQuota(old.Name, old, 0), a.rules.SetRule(old.prefix, true, retained.Policy{}))
+	return cmp.Or(a.changeQuota(old.Name, old, 0), a.rules.SetRule(old.prefix, true, retention.Policy{}))
 }
 
 // digest adds a bucket's row to the state's digest. The row is empty if the bucket was deleted:

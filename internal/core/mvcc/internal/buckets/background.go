@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -54,10 +54,10 @@ import (
 
 // hiding reports whether a purge is in progress during which the bucket's retention rule hides the keys that have yet to be
 // deleted.
-func (b *stored) hiding() bool { return len(b.PurgingFrom) > 0 }
+func (b *storedBucket) hiding() bool { return len(b.PurgingFrom) > 0 }
 
 // purgeStep returns the request that continues the bucket's purge in the background, or nil. b may be nil.
-func (b *stored) purgeStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
+func (b *storedBucket) purgeStep(rules *retention.Rules) *kvpb.BucketPurgeRequest {
 	if b == nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (b *stored) purgeStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
 
 // removalStep is like purgeStep, but also describes a deletion in progress, as a purge of all keys from its cursor on, without
 // Before.
-func (b *stored) removalStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
+func (b *storedBucket) removalStep(rules *retention.Rules) *kvpb.BucketPurgeRequest {
 	if b.deleting() {
 		return &kvpb.BucketPurgeRequest{Bucket: b.Name, From: b.DeletingFrom}
 	}
@@ -81,7 +81,7 @@ func (b *stored) removalStep(rules *retained.Rules) *kvpb.BucketPurgeRequest {
 }
 
 // RemovalSteps returns the request for the next step of each deletion or purge in progress. See removalStep.
-func (all Set) RemovalSteps(removals Removals, rules *retained.Rules) (steps []*kvpb.BucketPurgeRequest) {
+func (all Set) RemovalSteps(removals Removals, rules *retention.Rules) (steps []*kvpb.BucketPurgeRequest) {
 	for _, r := range removals {
 		steps = append(steps, all[r.bucket].removalStep(rules))
 	}
@@ -89,7 +89,7 @@ func (all Set) RemovalSteps(removals Removals, rules *retained.Rules) (steps []*
 }
 
 // beginBulkPurge does the first step of a bulk purge of all entries. For a small bucket, it does nothing and returns nil.
-func (a *Applier) beginBulkPurge(in *stored, rule *retained.Rule, r *kvpb.BucketPurgeRequest) (resp *kvpb.BucketPurgeResponse, err error) {
+func (a *Applier) beginBulkPurge(in *storedBucket, rule *retention.Rule, r *kvpb.BucketPurgeRequest) (resp *kvpb.BucketPurgeResponse, err error) {
 	keys, begun := rule.Keys, proto.CloneOf(r)
 	if in.hiding() { // the restarted retention rule must also hide the keys that the old rule hides
 		begun.Background = true
@@ -139,7 +139,7 @@ func (a *Applier) purgeToStore(r *kvpb.BucketPurgeRequest) *kvpb.BucketPurgeRequ
 //
 // If the bucket's retention rule hides the purged keys, only a step that deletes nothing can end the purge, because the rule
 // records deletes after the command has been applied.
-func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.BucketPurgeRequest, step *kvpb.BucketPurgeResponse) (ended bool, err error) {
+func (a *Applier) advancePurge(in *storedBucket, rule *retention.Rule, purge, r *kvpb.BucketPurgeRequest, step *kvpb.BucketPurgeResponse) (ended bool, err error) {
 	switch {
 	case a.store.Command().Replayed:
 		ended = r.Background
@@ -163,7 +163,7 @@ func (a *Applier) advancePurge(in *stored, rule *retained.Rule, purge, r *kvpb.B
 
 // storePurge stores the progress of a background purge in the bucket's row. hiddenFrom is the cursor of a purge whose keys the
 // retention rule hides, and purge is the next step of any other purge. If both are nil, the purge has ended.
-func (a *Applier) storePurge(in *stored, hiddenFrom []byte, purge *kvpb.BucketPurgeRequest) error {
+func (a *Applier) storePurge(in *storedBucket, hiddenFrom []byte, purge *kvpb.BucketPurgeRequest) error {
 	next := proto.CloneOf(in.Bucket)
 	next.PurgingFrom, next.Purge = hiddenFrom, proto.CloneOf(purge)
 	return a.storeBucket(next)

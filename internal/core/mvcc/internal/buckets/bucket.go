@@ -43,8 +43,8 @@ import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -63,9 +63,9 @@ var Feature = feature.Definition{
 // Prefix is the first byte of the state keys of buckets. The name follows.
 const Prefix = 'b'
 
-// stored is a bucket in the state. It consists of a row with its kvpb.Bucket, and a retention rule that holds its entries. The
+// storedBucket is a bucket in the state. It consists of a row with its kvpb.Bucket, and a retention rule that holds its entries. The
 // same command creates or removes both.
-type stored struct {
+type storedBucket struct {
 	*kvpb.Bucket // its field State is nil; it is never modified
 	prefix       string
 	window       int64 // the time in nanoseconds for which the duplicate_id of a write is remembered
@@ -75,10 +75,10 @@ type stored struct {
 }
 
 // Set has the buckets by name. A Set is immutable: a change creates a new one.
-type Set map[string]*stored
+type Set map[string]*storedBucket
 
-func newStored(b *kvpb.Bucket) *stored {
-	return &stored{Bucket: b, prefix: api.BucketPrefix(b.Name), window: duplicateWindow(b)}
+func newStored(b *kvpb.Bucket) *storedBucket {
+	return &storedBucket{Bucket: b, prefix: api.BucketPrefix(b.Name), window: duplicateWindow(b)}
 }
 
 // withoutCursors returns a bucket as responses show it: without the progress of a purge or deletion, which is internal.
@@ -99,7 +99,7 @@ func decode(key, encoded []byte) (*kvpb.Bucket, error) {
 // readRow returns a bucket as of a view, or nil.
 func readRow(view store.View, name string) (*kvpb.Bucket, error) {
 	var encoded []byte
-	if found, err := row.Get(view, rowKey(name), nil, &encoded); err != nil || !found {
+	if found, err := stored.GetRow(view, rowKey(name), nil, &encoded); err != nil || !found {
 		return nil, err
 	}
 	return decode(rowKey(name), encoded)
@@ -107,7 +107,7 @@ func readRow(view store.View, name string) (*kvpb.Bucket, error) {
 
 func readAll(view store.View) (Set, error) {
 	all, encoded := Set{}, []byte(nil)
-	return all, row.Scan(view, []byte{Prefix}, []byte{Prefix + 1}, nil, &encoded, func(key []byte) (bool, error) {
+	return all, stored.ScanRows(view, []byte{Prefix}, []byte{Prefix + 1}, nil, &encoded, func(key []byte) (bool, error) {
 		b, err := decode(key, encoded)
 		if err == nil {
 			all[b.Name] = newStored(b)
@@ -121,7 +121,7 @@ func errNoBucket(name string) error {
 }
 
 // rule returns the bucket's retention rule.
-func (b *stored) rule(rules *retained.Rules) (*retained.Rule, error) {
+func (b *storedBucket) rule(rules *retention.Rules) (*retention.Rule, error) {
 	if r := rules.Find(b.prefix, true); r != nil {
 		return r, nil
 	}
@@ -130,15 +130,15 @@ func (b *stored) rule(rules *retained.Rules) (*retained.Rule, error) {
 
 // hides reports whether a delete marker is invisible to gets. That is so for the marker of an expired key, if the bucket shows
 // such markers only to watchers. A write may then expect either the revision 0 or the marker's revision.
-func (b *stored) hides(marker *retained.Version) bool {
+func (b *storedBucket) hides(marker *retention.Version) bool {
 	return marker.Expired && b.hidesExpiries()
 }
 
 // hidesExpiries reports whether the markers of expired keys are only for watchers.
-func (b *stored) hidesExpiries() bool { return b.Settings.ExpiryMarkerMillis == 0 }
+func (b *storedBucket) hidesExpiries() bool { return b.Settings.ExpiryMarkerMillis == 0 }
 
-func policy(s *kvpb.BucketSettings) retained.Policy {
-	return retained.Policy{
+func policy(s *kvpb.BucketSettings) retention.Policy {
+	return retention.Policy{
 		Versions: s.History, MaxAgeMillis: s.TtlMillis, ExpiredForMillis: s.ExpiryMarkerMillis,
 		DeletedForMillis: cmp.Or(s.MarkerMillis, s.TtlMillis, api.DefaultMarkerMillis),
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature/featuretest"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -58,7 +57,7 @@ func (k testKey) Purge() error { return k.Delete(k.v.Key, true) }
 
 func open(t *testing.T) (*featuretest.Store, *Applier) {
 	s := featuretest.New(t)
-	rules, err := retention.Open(s.View(), s, &retained.Limits{StepRows: 100, CopyBytes: 1 << 20, ScanRows: 1 << 15})
+	rules, err := retention.Open(s.View(), s, &retention.WriteLimits{StepRows: 100, CopyBytes: 1 << 20, ScanRows: 1 << 15})
 	s.Must(err)
 	a, err := Open(s.View(), testKeys{s}, rules, 2)
 	s.Must(err)

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -20,13 +20,13 @@ import (
 const BulkFactor = 16
 
 // restarts reports whether the first bulk step of emptying a bucket replaces the bucket's retention rule by an empty one.
-func (a *Applier) restarts(rule *retained.Rule) bool {
+func (a *Applier) restarts(rule *retention.Rule) bool {
 	return a.store.Command().Replayed || rule.Counts.Versions > int64(2*a.StepKeys)
 }
 
 // restart removes all entries of a bucket except the current values, by replacing its retention rule by an empty one. It records
 // c in the journal.
-func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.BucketPurgeResponse, error) {
+func (a *Applier) restart(rule *retention.Rule, c *command.Command) (*kvpb.BucketPurgeResponse, error) {
 	now := a.store.Command()
 	resp := &kvpb.BucketPurgeResponse{Revision: now.Revision, Purged: rule.Counts.Versions - rule.Keys}
 	if !now.Replayed {
@@ -39,7 +39,7 @@ func (a *Applier) restart(rule *retained.Rule, c *command.Command) (*kvpb.Bucket
 // deleteRun is a faster form of deleteOwned. It finds the consecutive keys at the start of [from, end) that the bucket owns and
 // that drop selects, and deletes them as one range. If an ordinary step could delete that many keys, deleteRun changes nothing
 // and returns false.
-func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
+func (a *Applier) deleteRun(rule *retention.Rule, from, end []byte, drop retention.Drop, resp *kvpb.BucketPurgeResponse) (bool, error) {
 	if a.store.Command().Replayed { // the backup's events have already deleted the keys
 		return false, nil
 	}
@@ -63,7 +63,7 @@ func (a *Applier) deleteRun(rule *retained.Rule, from, end []byte, drop retained
 		end, resp.Next = next, next
 	}
 	resp.Purged += int64(keys)
-	a.rules.Marking = retained.Marking{NoMarker: true, Bulk: true}
+	a.rules.Marking = retention.Marking{NoMarker: true, Bulk: true}
 	a.store.PurgeRange(from, end)
 	return true, a.rules.Writer().Survey(rule, from, end, newest)
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 // cursor is the key at which the bucket's deletion continues, or nil.
-func (b *stored) cursor() []byte {
+func (b *storedBucket) cursor() []byte {
 	if b == nil {
 		return nil
 	}
 	return b.DeletingFrom
 }
 
-func (b *stored) deleting() bool { return len(b.cursor()) > 0 }
+func (b *storedBucket) deleting() bool { return len(b.cursor()) > 0 }
 
 // live returns a bucket, or nil if it does not exist or is being deleted.
-func (all Set) live(name string) *stored {
+func (all Set) live(name string) *storedBucket {
 	if b := all[name]; !b.deleting() {
 		return b
 	}
@@ -77,7 +77,7 @@ func (a *Applier) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeRe
 }
 
 // storeDeletion records the key at which a bucket's deletion continues.
-func (a *Applier) storeDeletion(in *stored, cursor []byte) error {
+func (a *Applier) storeDeletion(in *storedBucket, cursor []byte) error {
 	next := proto.CloneOf(in.Bucket)
 	next.DeletingFrom, next.PurgingFrom, next.Purge = cursor, nil, nil
 	return a.storeBucket(next)
@@ -85,7 +85,7 @@ func (a *Applier) storeDeletion(in *stored, cursor []byte) error {
 
 // deleteBucketFrom deletes one step's share of a bucket's keys, starting at from. If no keys remain, it removes the bucket, and
 // records r in the journal.
-func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDeleteRequest, bulk bool) (*kvpb.BucketPurgeResponse, error) {
+func (a *Applier) deleteBucketFrom(in *storedBucket, from []byte, r *kvpb.BucketDeleteRequest, bulk bool) (*kvpb.BucketPurgeResponse, error) {
 	if in == nil {
 		return nil, errNoBucket(r.Bucket)
 	}
@@ -97,7 +97,7 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 	if len(from) == 0 {
 		from = all.Key
 	}
-	resp, drop, deleted := &kvpb.BucketPurgeResponse{}, retained.Drop{Match: all.Match}, false
+	resp, drop, deleted := &kvpb.BucketPurgeResponse{}, retention.Drop{Match: all.Match}, false
 	if bulk && rule.Counts.Versions-rule.Keys <= int64(a.StepKeys) { // few older entries are left; deleteRun would not count them toward the step's limit
 		deleted, err = a.deleteRun(rule, from, all.End, drop, resp)
 	}
@@ -120,7 +120,7 @@ func (a *Applier) deleteBucketFrom(in *stored, from []byte, r *kvpb.BucketDelete
 
 // nextDeletionStep returns the key at which the next step of a bucket's deletion begins, or nil if this step is the last. Every
 // step but the last also removes the older entries of its keys, so those entries count toward the step's limit.
-func (a *Applier) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
+func (a *Applier) nextDeletionStep(rule *retention.Rule, from, end []byte) (next []byte, err error) {
 	limit, keys, entries, last := a.StepKeys, 0, 0, true
 	err = a.store.Scan(from, end, func(key []byte, _ Key) (bool, error) {
 		weight := StepWeight(a.store.Command().Roster, key)

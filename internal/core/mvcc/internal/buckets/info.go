@@ -7,7 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/bucket"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -91,7 +91,7 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	if !complete || state.Entries == 0 {
 		return described, nil
 	}
-	q := retained.Query{After: b.before(b.oldest.Load())}
+	q := retention.OrderedQuery{After: b.before(b.oldest.Load())}
 	if counts.Versions > oldestSearchMax {
 		q.Through = q.After.Revision + oldestSearchMax
 	}
@@ -104,7 +104,7 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 		state.FirstRevision, state.FirstNanos = first.Mod, first.Time
 	}
 	b.oldest.Store(&oldestEntry{asOf: b.snapshot.TS, revision: state.FirstRevision})
-	last, err := b.first(retained.Query{After: api.End(newest - 1)})
+	last, err := b.first(retention.OrderedQuery{After: api.End(newest - 1)})
 	if last != nil {
 		state.LastNanos = last.Time
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -39,7 +39,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 		end = r.To
 	}
 	resp := &kvpb.BucketPurgeResponse{}
-	drop := retained.Drop{Keep: r.Keep, Before: r.Before, Markers: true, Match: filter.Match}
+	drop := retention.Drop{Keep: r.Keep, Before: r.Before, Markers: true, Match: filter.Match}
 	if resp.Purged, resp.Next, err = a.rules.Drop(rule, from, end, drop); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 
 // requireOneStep refuses a purge that may need more than one step. It is called while another purge is in progress, because a
 // bucket's row can store the progress of only one purge.
-func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []byte) error {
+func (a *Applier) requireOneStep(rule *retention.Rule, name string, from, end []byte) error {
 	atOnce, err := a.rules.Writer().DropsAtOnce(rule, from, end)
 	if err != nil {
 		return err
@@ -111,11 +111,11 @@ func (a *Applier) requireOneStep(rule *retained.Rule, name string, from, end []b
 //
 // It counts the deleted keys in resp. If there are too many keys for one step, it sets resp.Next to the first key that it has not
 // visited.
-func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) error {
+func (a *Applier) deleteOwned(rule *retention.Rule, from, end []byte, drop retention.Drop, resp *kvpb.BucketPurgeResponse) error {
 	if a.store.Command().Replayed { // the backup's events have already deleted the keys
 		return nil
 	}
-	a.rules.Marking = retained.Marking{NoMarker: true}
+	a.rules.Marking = retention.Marking{NoMarker: true}
 	left, newest := a.StepKeys, int64(0)
 	err := a.store.Scan(from, end, func(key []byte, k Key) (bool, error) {
 		if left <= 0 {

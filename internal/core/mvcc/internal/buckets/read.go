@@ -8,7 +8,6 @@ import (
 	"github.com/kvorum/kvorum/internal/core/auth"
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -34,19 +33,19 @@ type Snapshot struct {
 	TS          store.TS
 	Revision    int64
 	Buckets     Set
-	Rules       *retained.Rules
+	Rules       *retention.Rules
 	Judge       *auth.View
 	AnswerBytes int // the size limit for a page of entries
 }
 
 // reader reads one bucket in one state.
 type reader struct {
-	*stored
-	*retained.Reader
+	*storedBucket
+	*retention.Reader
 	snapshot *Snapshot
-	rule     *retained.Rule
-	newest   bool                         // the reader reads the snapshot's state, and not an earlier state
-	purged   func(*retained.Version) bool // reports whether a purge in progress has yet to remove an entry; may be nil
+	rule     *retention.Rule
+	newest   bool                          // the reader reads the snapshot's state, and not an earlier state
+	purged   func(*retention.Version) bool // reports whether a purge in progress has yet to remove an entry; may be nil
 }
 
 func (s *Snapshot) reader(name string) (*reader, error) {
@@ -58,16 +57,16 @@ func (s *Snapshot) reader(name string) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &reader{stored: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true, purged: purgedEntries(b.Bucket)}, nil
+	return &reader{storedBucket: b, Reader: readerOf(s.State, s.Rules, rule), snapshot: s, rule: rule, newest: true, purged: purgedEntries(b.Bucket)}, nil
 }
 
 // readerOf returns a reader for a bucket's retention rule. The reader skips the keys that a purge in progress hides, without
 // reading their values.
-func readerOf(state State, rules *retained.Rules, rule *retained.Rule) *retained.Reader {
+func readerOf(state State, rules *retention.Rules, rule *retention.Rule) *retention.Reader {
 	if rule.Purging && rule.Adopting() { // only until the rule has indexed all keys; afterwards, hidden keys must count toward a scan's budget
-		return retention.Reader(state.SkipOwned(rule.Since.Revision), rules)
+		return retention.ReaderOf(state.SkipOwned(rule.Since.Revision), rules)
 	}
-	return retention.Reader(state, rules)
+	return retention.ReaderOf(state, rules)
 }
 
 // rewind moves the reader to an earlier state, which has the given revision.
@@ -79,11 +78,11 @@ func (b *reader) rewind(state State, revision int64) error {
 	if then.GetId() != b.Id {
 		return api.Errorf(api.KindNotFound, "the bucket %q was created after that revision", b.Name)
 	}
-	rules, err := retained.ReadRules(state.View())
+	rules, err := retention.ReadRules(state.View())
 	if err != nil {
 		return err
 	}
-	rule, err := b.stored.rule(rules)
+	rule, err := b.storedBucket.rule(rules)
 	if err != nil {
 		return err
 	}
@@ -93,7 +92,7 @@ func (b *reader) rewind(state State, revision int64) error {
 }
 
 // first returns the first version that a query selects, or nil.
-func (b *reader) first(q retained.Query) (*retained.Version, error) {
+func (b *reader) first(q retention.OrderedQuery) (*retention.Version, error) {
 	q.Limit = 1
 	p, err := b.Ordered(b.rule, q)
 	if err != nil || len(p.Versions) == 0 {
@@ -110,7 +109,7 @@ type entryMessages struct {
 }
 
 // entry converts a version to an entry in the unused memory m. The entry shares the version's key and value, which never change.
-func (b *reader) entry(m *entryMessages, v *retained.Version, withValue bool) (e *kvpb.BucketEntry, err error) {
+func (b *reader) entry(m *entryMessages, v *retention.Version, withValue bool) (e *kvpb.BucketEntry, err error) {
 	e = &m.entry
 	e.Event, e.ValueBytes, m.event.Kv = &m.event, v.Size, &m.kv
 	retention.FillEvent(e.Event, v)
@@ -139,13 +138,13 @@ func (s *Snapshot) Get(principal string, r *kvpb.BucketGetRequest) (*kvpb.Bucket
 	return resp, err
 }
 
-func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Version, error) {
+func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retention.Version, error) {
 	if r.Revision > 0 {
-		q := retained.Query{After: api.End(r.Revision - 1), Through: r.Revision, Match: func(key []byte) bool {
+		q := retention.OrderedQuery{After: api.End(r.Revision - 1), Through: r.Revision, Match: func(key []byte) bool {
 			return (len(r.Key) == 0 || bytes.Equal(key, r.Key)) && b.snapshot.Judge.Allows(principal, auth.Need{Key: key})
 		}}
 		if len(r.Key) > 0 {
-			q.Spans = []retained.Span{{Key: r.Key}}
+			q.Spans = []retention.Span{{Key: r.Key}}
 		}
 		return b.first(q)
 	}
@@ -214,21 +213,21 @@ func (b *reader) pageBytes(r *kvpb.BucketEntriesRequest) int64 {
 	return min(cmp.Or(r.MaxBytes, api.MaxAnswerBytes), int64(b.snapshot.AnswerBytes))
 }
 
-func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
+func (b *reader) query(r *kvpb.BucketEntriesRequest) retention.OrderedQuery {
 	filters := bucket.NewFilters(r.Bucket, r.Filters)
 	left := b.pageBytes(r)
-	q := retained.Query{
+	q := retention.OrderedQuery{
 		NewestOnly: r.LastOnly, KeysOnly: r.KeysOnly, Match: filters.Match, After: api.Position{Revision: r.After.GetRevision(), Sub: r.After.GetSub()},
 		Limit: int(min(cmp.Or(r.Limit, pageEntries), pageEntries)),
 		First: r.After.GetRevision() == 0,
 		Hides: b.purged,
-		Full: func(v *retained.Version) bool {
+		Full: func(v *retention.Version) bool {
 			left -= entryBytes(v, r)
 			return left <= 0
 		},
 	}
 	for _, s := range filters.Spans() {
-		span := retained.Span{Key: s.Key, End: s.End}
+		span := retention.Span{Key: s.Key, End: s.End}
 		if !s.Whole {
 			span.Seek = s.Seek
 		}
@@ -250,7 +249,7 @@ func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 }
 
 // entryBytes returns how much a version counts toward the size of a page.
-func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
+func entryBytes(v *retention.Version, r *kvpb.BucketEntriesRequest) int64 {
 	size := int64(len(v.Key) + len(v.Author) + len(v.Note) + feature.KeyOverheadBytes)
 	if r.KeysOnly {
 		return size
@@ -260,7 +259,7 @@ func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
 
 // fill adds versions to a page until it is full. Keys of one revision that were restored from a backup can have the same
 // position, and a page must not end between such keys.
-func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Version, r *kvpb.BucketEntriesRequest) error {
+func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retention.Version, r *kvpb.BucketEntriesRequest) error {
 	left := b.pageBytes(r)
 	messages := make([]entryMessages, len(versions))
 	page.Entries = slices.Grow(page.Entries, len(versions))
@@ -279,7 +278,7 @@ func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Ver
 }
 
 // count counts the versions that a query selects, whatever its limit.
-func (b *reader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, error) {
+func (b *reader) count(r *kvpb.BucketEntriesRequest, q retention.OrderedQuery) (int64, error) {
 	if r.After.GetRevision() == 0 { // drop the cached lower bound: an unbounded count need not read any version
 		q.After = api.Position{}
 	}

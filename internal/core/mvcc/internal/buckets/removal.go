@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/mutant"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -65,7 +65,7 @@ func (r removal) selects(key []byte, revision int64) bool {
 type Removals []removal
 
 // with returns the list as it is after the named bucket has changed to b. b is nil if the bucket no longer exists.
-func (all Removals) with(name string, b *stored, rules *retained.Rules) Removals {
+func (all Removals) with(name string, b *storedBucket, rules *retention.Rules) Removals {
 	next := slices.DeleteFunc(slices.Clone(all), func(r removal) bool { return r.bucket == name })
 	if step := b.removalStep(rules); step != nil {
 		next = append(next, removalOf(step))
@@ -107,12 +107,12 @@ func (all Removals) Check(s feature.State, needs []auth.Need, searchMax int) err
 // purgedEntries returns a function that reports whether the purge in b.Purge has yet to remove an entry, or nil if b.Purge is not
 // set. Other removals need no such function: a deletion hides the whole bucket, and in a bulk purge the retention rule hides the
 // entries.
-func purgedEntries(b *kvpb.Bucket) func(*retained.Version) bool {
+func purgedEntries(b *kvpb.Bucket) func(*retention.Version) bool {
 	if b.Purge == nil {
 		return nil
 	}
 	r := removalOf(b.Purge)
-	return func(v *retained.Version) bool {
+	return func(v *retention.Version) bool {
 		adopted := v.Live() && !v.Owned
 		return !adopted && r.selects(v.Key, v.Mod)
 	}

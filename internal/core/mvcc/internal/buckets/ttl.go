@@ -7,7 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/bucket"
 	"github.com/kvorum/kvorum/internal/core/capability"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -27,7 +27,7 @@ type TTL struct {
 }
 
 // changeTTL applies a bucket's new time to live to its keys. The command must not fail afterwards.
-func (a *Applier) changeTTL(in *stored, millis int64) error {
+func (a *Applier) changeTTL(in *storedBucket, millis int64) error {
 	old, replayed := in.Settings.TtlMillis, a.store.Command().Replayed
 	if millis == old {
 		return nil
@@ -96,7 +96,7 @@ func TTLChanged(view store.View, keys keyspace.Range, since store.TS) (bool, err
 func bucketAt(it store.Iterator) (*kvpb.Bucket, error) {
 	var encoded []byte
 	value := it.Value()
-	if err := cmp.Or(it.Err(), row.Decode(it.Key(), value, nil, &encoded)); err != nil {
+	if err := cmp.Or(it.Err(), stored.DecodeRow(it.Key(), value, nil, &encoded)); err != nil {
 		return nil, err
 	}
 	return decode(it.Key(), encoded)

@@ -2,7 +2,7 @@ package buckets
 
 import (
 	"github.com/kvorum/kvorum/internal/core/capability"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -27,7 +27,7 @@ func (a *Applier) writeEntry(r *kvpb.BucketWriteRequest) (*kvpb.BucketWriteRespo
 		}
 		err = a.store.Put(&kvpb.PutRequest{Key: r.Key, Value: r.Value, TtlMillis: ttl}, own)
 	} else {
-		a.rules.Marking = retained.Marking{TTLMillis: ttl}
+		a.rules.Marking = retention.Marking{TTLMillis: ttl}
 		err = a.store.Delete(r.Key, r.Operation == kvpb.BucketWriteRequest_PURGE)
 	}
 	return &kvpb.BucketWriteResponse{Revision: a.store.Command().CurrentRevision()}, err
@@ -35,7 +35,7 @@ func (a *Applier) writeEntry(r *kvpb.BucketWriteRequest) (*kvpb.BucketWriteRespo
 
 // admit checks a write against the bucket's settings, and returns the time to live of its entry. For a marker, 0 means that the
 // retention rule decides.
-func (b *stored) admit(r *kvpb.BucketWriteRequest) (ttlMillis int64, err error) {
+func (b *storedBucket) admit(r *kvpb.BucketWriteRequest) (ttlMillis int64, err error) {
 	s := b.Settings
 	switch {
 	case s.MaxValueBytes > 0 && r.HeaderBytes > s.MaxValueBytes-int64(len(r.Value)):
@@ -51,7 +51,7 @@ func (b *stored) admit(r *kvpb.BucketWriteRequest) (ttlMillis int64, err error) 
 }
 
 // expectEntry fails unless the last entry of a key has the given revision.
-func (a *Applier) expectEntry(in *stored, key []byte, want int64) error {
+func (a *Applier) expectEntry(in *storedBucket, key []byte, want int64) error {
 	last, err := a.store.ModRevision(key)
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/core/command"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -155,13 +154,13 @@ func (c *cutter) bytes(n uint64) []byte {
 func appendSlotRecord(b, recordKey []byte, format byte, slots []byte) []byte {
 	start := len(b)
 	b = append(append(b, 0, 0, 0, 0, format), slots...)
-	binary.BigEndian.PutUint32(b[start:], row.Checksum(recordKey, b[start+4:]))
+	binary.BigEndian.PutUint32(b[start:], stored.Checksum(recordKey, b[start+4:]))
 	return b
 }
 
 // decodeSlotRecord is the inverse of appendSlotRecord. The slots are a part of b.
 func decodeSlotRecord(recordKey, b []byte) (slots []byte, err error) {
-	if len(b) < slotHeaderBytes || binary.BigEndian.Uint32(b) != row.Checksum(recordKey, b[4:]) {
+	if len(b) < slotHeaderBytes || binary.BigEndian.Uint32(b) != stored.Checksum(recordKey, b[4:]) {
 		return nil, fmt.Errorf("%w: dedup record %x", store.ErrCorrupt, recordKey)
 	}
 	if b[4] != slotFormat && b[4] != slotFormatBrief {

@@ -126,7 +126,7 @@ type Store interface {
 	Journal(c *command.Command)
 }
 
-// Rows writes rows in the format of package row, at most once per key and command.
+// Rows writes rows in the format of stored.AppendRow, at most once per key and command.
 type Rows interface {
 	PutRow(stateKey, tail []byte, words ...uint64)
 	DeleteRow(stateKey []byte)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/ordered"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -36,7 +35,7 @@ func OpenSegments(view store.View) (Segments, error) {
 	s := Segments{Tree: ordered.NewTree(less)}
 	var words [2]uint64
 	var tail []byte
-	err := row.Scan(view, []byte{stored.PrefixSegment}, []byte{stored.PrefixSegment + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
+	err := stored.ScanRows(view, []byte{stored.PrefixSegment}, []byte{stored.PrefixSegment + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
 		keys, err := stored.SegmentKeys(words, tail, 0)
 		s.Tree.Set(&stored.Segment{First: string(stateKey[1:]), Keys: keys})
 		return true, err

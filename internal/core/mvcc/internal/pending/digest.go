@@ -24,7 +24,7 @@ import (
 //	'o' | own ttl 8 | as 'O', 'P' or 'T'           a put that has asked its bucket for a time to live
 //	'E', 'N'                                       see stored.ElapsedKey
 //	'F'                                            see package dedup
-//	'B', 'H', 'U'                                  see packages buckets, retention and journal
+//	'B', 'H', 'U'                                  see packages buckets, retention and backuppages
 //	'x' | 2 x (length 4 | bytes)                   the state key and the row of a stored.PurgeMark
 //	'y' | length 4 | bytes                         the row of stored.Purges
 //	'D' | length 4 | key

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
@@ -76,7 +75,7 @@ func (r *Rows) sampleStored(id int64, boundaries [][]byte) (keys [][]byte, err e
 	lower, upper := stored.AttachmentBounds(id)
 	for {
 		var first []byte
-		err := row.Scan(r.View, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
+		err := stored.ScanRows(r.View, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
 			if r.find(stateKey) == nil {
 				first = bytes.Clone(stateKey[stored.AttachmentHeaderBytes:])
 			}

@@ -4,12 +4,11 @@ import (
 	"bytes"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/ordered"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
-// Row returns the mutation that writes a row (see package row) with the TS of the current command. The rows have these words and
+// Row returns the mutation that writes a row (see stored.AppendRow) with the TS of the current command. The rows have these words and
 // tails:
 //
 //	lease       ttl in milliseconds | TS of the grant | attached keys | [since] | [owner] | stored.Lease.Inline
@@ -17,7 +16,7 @@ import (
 //	ttl         ttl in milliseconds | stored.TTLStart.Generation | [since]
 //	segment     index of the entry | live keys at its end | stored.AppendSteps
 func (b *Batch) Row(stateKey, tail []byte, words ...uint64) store.Mutation {
-	value := row.Append(b.Arena.Alloc(row.HeaderBytes+8*len(words)+len(tail)), stateKey, tail, words...)
+	value := stored.AppendRow(b.Arena.Alloc(stored.RowHeaderBytes+8*len(words)+len(tail)), stateKey, tail, words...)
 	return store.Mutation{Key: stateKey, Value: value, TS: b.Src.TS}
 }
 
@@ -47,16 +46,16 @@ func (r *Rows) find(key []byte) *rowVersion {
 	return v
 }
 
-// get reads a row as row.Decode does.
+// get reads a row as stored.DecodeRow does.
 func (r *Rows) get(key []byte, words []uint64, tail *[]byte) (found bool, err error) {
 	v := r.find(key)
 	if v == nil {
-		return row.Get(r.View, key, words, tail)
+		return stored.GetRow(r.View, key, words, tail)
 	}
 	if v.Delete {
 		return false, nil
 	}
-	return true, row.Decode(key, v.Value, words, tail)
+	return true, stored.DecodeRow(key, v.Value, words, tail)
 }
 
 // Put writes a row. If a command writes the same row several times, the last write replaces the others.
@@ -117,7 +116,7 @@ func (r *Rows) attachments(id int64, fn func(key []byte)) error {
 	lower, upper := stored.AttachmentBounds(id)
 	if !r.detached[id] {
 		var keys Arena
-		err := row.Scan(r.View, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
+		err := stored.ScanRows(r.View, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
 			if r.find(stateKey) == nil {
 				fn(keys.Clone(stateKey[stored.AttachmentHeaderBytes:]))
 			}

@@ -1,5 +1,5 @@
-// Package prefixsum answers one question quickly: given numbers that belong to keys, what is the sum of those whose
-// keys are less than some key? The state machine uses it to count the keys of ranges.
+// Package prefixsum quickly adds up the numbers that belong to the keys below a given key. The state machine uses it to count the
+// keys of ranges.
 package prefixsum
 
 import (

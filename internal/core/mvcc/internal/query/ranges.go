@@ -1,6 +1,8 @@
 // Package query evaluates the reading parts of requests on a pending.Source: pages of ranges, the comparisons of
 // transactions, and the order in which the operations of a transaction run. Reads of a published state and commands
 // of the log use the same code, so they give the same answers.
+//
+// It also finds the transactions that write a key twice (conflict.go), and adds up the sizes of folders (sizes.go).
 package query
 
 import (

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/internal/core/capability"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -108,7 +108,7 @@ func (a *Applier) admit(q *quota) error {
 
 // retainedGrowth is what retention rules would add to a quota's bytes for the current command.
 func (a *Applier) retainedGrowth(q *quota) (total int64, err error) {
-	add := func(key []byte, steps ...retained.Step) error {
+	add := func(key []byte, steps ...retention.UsageStep) error {
 		if !bytes.HasPrefix(key, q.prefix) {
 			return nil
 		}
@@ -117,20 +117,22 @@ func (a *Applier) retainedGrowth(q *quota) (total int64, err error) {
 		return err
 	}
 	var keys [][]byte
-	steps := map[string][]retained.Step{} // a transaction can put and delete the same key
+	steps := map[string][]retention.UsageStep{} // a transaction can put and delete the same key
 	for sub := range a.store.Command().Changes {
 		key, before, after := a.store.Sizes(sub)
 		earlier := steps[string(key)]
 		if earlier == nil {
 			keys = append(keys, key)
 		}
-		steps[string(key)] = append(earlier, retained.Step{Replaced: before, Deleted: after < 0})
+		steps[string(key)] = append(earlier, retention.UsageStep{Replaced: before, Deleted: after < 0})
 	}
 	for _, key := range keys {
 		if err := add(key, steps[string(key)]...); err != nil {
 			return 0, err
 		}
 	}
-	err = a.store.Deferred(func(key []byte, before int64) error { return add(key, retained.Step{Replaced: before, Deleted: true}) })
+	err = a.store.Deferred(func(key []byte, before int64) error {
+		return add(key, retention.UsageStep{Replaced: before, Deleted: true})
+	})
 	return total, err
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -171,7 +170,7 @@ func (a *Applier) count(q *quota) error {
 			next, keys.Upper = v.Key, v.Key
 			return false, nil
 		}
-		live, left = append(live, v), left-1-v.Size/retained.InlineBytes // large values count extra, because a record is read with its value
+		live, left = append(live, v), left-1-v.Size/retention.InlineBytes // large values count extra, because a record is read with its value
 		return true, nil
 	})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature/featuretest"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
@@ -36,7 +35,7 @@ func (s testStore) Sizes(sub int) (key []byte, before, after int64) {
 
 // open opens the quotas of a store, which count two keys in a step.
 func open(s *featuretest.Store) *Applier {
-	rules, err := retention.Open(s.View(), s, &retained.Limits{StepRows: 100, CopyBytes: 1 << 20, ScanRows: 100})
+	rules, err := retention.Open(s.View(), s, &retention.WriteLimits{StepRows: 100, CopyBytes: 1 << 20, ScanRows: 100})
 	s.Must(err)
 	a, err := Open(s.View(), testStore{s}, rules, 2)
 	s.Must(err)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -28,18 +28,18 @@ func (q *quota) stateKey(first byte) []byte {
 
 func (q *quota) limitsRow(ts store.TS) store.Mutation {
 	key := q.stateKey(prefixLimits)
-	return store.Mutation{Key: key, TS: ts, Value: row.Append(nil, key, nil, uint64(q.limit.bytes), uint64(q.limit.keys), uint64(q.limit.history))}
+	return store.Mutation{Key: key, TS: ts, Value: stored.AppendRow(nil, key, nil, uint64(q.limit.bytes), uint64(q.limit.keys), uint64(q.limit.history))}
 }
 
 func (q *quota) countersRow(ts store.TS) store.Mutation {
 	key := q.stateKey(prefixCounters)
-	return store.Mutation{Key: key, TS: ts, Value: row.Append(nil, key, q.cursor, q.id, uint64(q.bytes), uint64(q.keys), uint64(q.replaced), uint64(q.compacted))}
+	return store.Mutation{Key: key, TS: ts, Value: stored.AppendRow(nil, key, q.cursor, q.id, uint64(q.bytes), uint64(q.keys), uint64(q.replaced), uint64(q.compacted))}
 }
 
 // readLimits returns the quotas of a view without their counters.
 func readLimits(view store.View) (all index, err error) {
 	var w [3]uint64
-	err = row.Scan(view, []byte{prefixLimits}, []byte{prefixLimits + 1}, w[:], nil, func(key []byte) (bool, error) {
+	err = stored.ScanRows(view, []byte{prefixLimits}, []byte{prefixLimits + 1}, w[:], nil, func(key []byte) (bool, error) {
 		if len(key) < 3 {
 			return false, fmt.Errorf("%w: quota key %q", store.ErrCorrupt, key)
 		}
@@ -55,6 +55,6 @@ func readLimits(view store.View) (all index, err error) {
 func (q *quota) readCounters(view store.View) (counters, error) {
 	var w [5]uint64
 	var cursor []byte
-	_, err := row.Get(view, q.stateKey(prefixCounters), w[:], &cursor)
+	_, err := stored.GetRow(view, q.stateKey(prefixCounters), w[:], &cursor)
 	return counters{w[0], int64(w[1]), int64(w[2]), int64(w[3]), int64(w[4]), bytes.Clone(cursor)}, err
 }

@@ -1,156 +1,104 @@
 package retention
 
 import (
-	"cmp"
 	"encoding/binary"
-	"slices"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/retained"
-	"github.com/kvorum/kvorum/internal/core/store"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
 
-// Owner is the feature that can own retention rules: buckets. A backup stores each bucket inside its rule.
-type Owner interface {
-	// Save adds the rule's owner, if it has one, to the saved rule.
-	Save(store.View, *kvpb.BackupRule) error
-	// Verify refuses an owner that does not match its rule.
-	Verify(*kvpb.BackupRule) error
+// Saved is one item of a retention rule's data in a backup. The items of a key are numbered. Item 0 records what was removed from
+// the key's list of versions, and is omitted if there is nothing to record. Item i + 1 is the list's i-th stored version.
+type Saved struct {
+	Key []byte
+	// Row is nil in item 0.
+	Row *Version
+	// Gone and Created are set only in item 0. Gone is the newest delete marker, and Created the newest creation of the key, that
+	// the rule has removed from the key's list of versions.
+	Gone, Created Moment
 }
 
-// backup saves and verifies the retention rules and their versions in a backup.
-type backup struct{ owner Owner }
-
-func (backup) In(p *kvpb.BackupPage) bool { return len(rulesOf(p))+len(p.Versions) > 0 }
-
-// rulesOf returns the retention rules of a page. Releases up to 0.10.0 add an invalid rule to a page with quotas, so that those
-// without quotas refuse it. That rule is left out.
-func rulesOf(p *kvpb.BackupPage) []*kvpb.BackupRule {
-	if last := len(p.Rules) - 1; len(p.Quotas) > 0 && last >= 0 && p.Rules[last].Versions == 0 {
-		return p.Rules[:last]
-	}
-	return p.Rules
+// Place is the cursor at which the backup of a retention rule continues. The zero Place is the beginning.
+type Place struct {
+	Key  []byte
+	Item uint64 // the number of the next item of Key
 }
 
-func (b backup) NewVerifier() feature.Verifier { return &verifier{owner: b.owner} }
+// Append encodes the place.
+func (p Place) Append(b []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(b, p.Item), p.Key...)
+}
 
-// Save implements feature.Backup. It writes each retention rule, followed by the rule's versions. If the cursor includes a
-// retained.Place, the page continues within that rule's versions:
-//
-//	number of the rule 4 | [retained.Place]
-func (b backup) Save(s feature.State, page feature.Page, from []byte) (next []byte, err error) {
-	rules, err := retained.ReadRules(s.View())
-	if err != nil {
-		return nil, err
+// placeOf is the inverse of Place.Append. It returns the zero Place if b is too short.
+func placeOf(b []byte) Place {
+	if len(b) < 8 {
+		return Place{}
 	}
-	all, reader := slices.Collect(rules.All()), Reader(s, rules)
-	n, place := uint32(0), []byte(nil)
-	if len(from) >= 4 {
-		n, place = binary.BigEndian.Uint32(from), from[4:]
-	}
-	for ; int64(n) < int64(len(all)); n, place = n+1, nil {
-		next = binary.BigEndian.AppendUint32(nil, n)
-		if len(place) == 0 {
-			if page.Full() {
-				return next, nil
+	return Place{Key: b[8:], Item: binary.BigEndian.Uint64(b)}
+}
+
+// Save calls fn with the backup items of a retention rule in order, beginning at the cursor from. If fn declines an item, Save
+// returns the cursor of that item. After the last item it returns nil.
+func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err error)) (next *Place, err error) {
+	err = r.lists(rule, keyspace.Range{Lower: from.Key}, false, func(l *list) (bool, error) {
+		for i := from.Item; i <= uint64(l.rows()); i++ {
+			item := Saved{Key: l.key, Gone: l.gone, Created: l.created}
+			if i > 0 {
+				v, err := r.versionAt(l, int64(i-1))
+				if err != nil {
+					return false, err
+				}
+				item = Saved{Key: l.key, Row: v}
+			} else if l.gone == (Moment{}) && l.created == (Moment{}) {
+				continue
 			}
-			saved := backupRule(all[n])
-			if err := cmp.Or(b.owner.Save(s.View(), saved), page.Add(&kvpb.BackupPage{Rules: []*kvpb.BackupRule{saved}})); err != nil {
-				return nil, err
-			}
-		}
-		stop, err := reader.Save(all[n], retained.PlaceOf(place), func(item retained.Saved) (bool, error) {
-			if page.Full() {
-				return false, nil
-			}
-			v, err := backupVersion(reader, item)
-			if err != nil {
+			taken, err := fn(item)
+			if err != nil || !taken {
+				next = &Place{l.key, i}
 				return false, err
 			}
-			v.Rule = int64(n)
-			return true, page.Add(&kvpb.BackupPage{Versions: []*kvpb.BackupVersion{v}})
-		})
-		if err != nil {
-			return nil, err
-		} else if stop != nil {
-			return stop.Append(next), nil
 		}
-	}
-	return nil, nil
+		from.Item = 0
+		return true, nil
+	})
+	return next, err
 }
 
-// Load is the inverse of Save.
-func (a *Applier) Load(p *kvpb.BackupPage) error {
-	for _, r := range rulesOf(p) {
-		a.loaded = append(a.loaded, r)
-		err := a.Writer().LoadRule(LoadedRule(r))
-		if err == nil && r.Owner != nil {
-			err = a.LoadOwner(r.Owner)
-		}
-		if err != nil {
-			return err
-		}
+// LoadRule adds a retention rule from a backup to a state that already has all keys. It ignores the saved counts, because loading
+// computes them again.
+func (w *Writer) LoadRule(saved Rule) error {
+	r := w.create(Rule{
+		Prefix: saved.Prefix, Bucket: saved.Bucket, Policy: saved.Policy, Since: saved.Since, Forgotten: saved.Forgotten, Last: saved.Last,
+		Purging: saved.Purging,
+	})
+	w.changed(r)
+	if err := w.pass(r); err != nil {
+		return err
 	}
-	for _, v := range p.Versions {
-		saved := a.loaded[v.Rule]
-		if err := a.Writer().Load(a.rules.Find(string(saved.Prefix), saved.Bucket), loadedVersion(v)); err != nil {
-			return err
-		}
-	}
+	r.requestPass() // the backup may have been taken before a background pass over the rule's keys was finished
 	return nil
 }
 
-func backupMoment(m retained.Moment) *kvpb.BackupMoment {
-	if m == (retained.Moment{}) {
-		return nil
+// Load adds the next item from a backup to a retention rule that LoadRule has added.
+func (w *Writer) Load(rule *Rule, item Saved) error {
+	l, err := w.list(w.edit(rule), item.Key)
+	if err != nil {
+		return err
 	}
-	return &kvpb.BackupMoment{Revision: m.Revision, TimeNanos: m.Time}
-}
-
-func momentOf(m *kvpb.BackupMoment) retained.Moment {
-	return retained.Moment{Revision: m.GetRevision(), Time: m.GetTimeNanos()}
-}
-
-func backupRule(r *retained.Rule) *kvpb.BackupRule {
-	return &kvpb.BackupRule{
-		Prefix: []byte(r.Prefix), Bucket: r.Bucket, Versions: r.Policy.Versions,
-		ReplacedForMillis: r.ReplacedForMillis, MaxAgeMillis: r.MaxAgeMillis, DeletedForMillis: r.DeletedForMillis, ExpiredForMillis: r.ExpiredForMillis,
-		Since: backupMoment(r.Since), Forgotten: backupMoment(r.Forgotten), LastRevision: r.Last,
-	}
-}
-
-// LoadedRule converts the rule of a backup.
-func LoadedRule(r *kvpb.BackupRule) retained.Rule {
-	return retained.Rule{
-		Prefix: string(r.Prefix), Bucket: r.Bucket, Since: momentOf(r.Since), Forgotten: momentOf(r.Forgotten), Last: r.LastRevision,
-		Purging: len(r.Owner.GetPurgingFrom()) > 0,
-		Policy: retained.Policy{
-			Versions: r.Versions, ReplacedForMillis: r.ReplacedForMillis, MaxAgeMillis: r.MaxAgeMillis,
-			DeletedForMillis: r.DeletedForMillis, ExpiredForMillis: r.ExpiredForMillis,
-		},
-	}
-}
-
-func backupVersion(reader *retained.Reader, item retained.Saved) (saved *kvpb.BackupVersion, err error) {
+	defer w.save(l)
 	v := item.Row
 	if v == nil {
-		return &kvpb.BackupVersion{Key: item.Key, RemovedDelete: backupMoment(item.Gone), RemovedCreation: backupMoment(item.Created)}, nil
+		l.gone, l.created = item.Gone, item.Created
+		return nil
 	}
-	e := Event(v)
-	e.Kv.Key, e.Kv.CreateRevision, e.Kv.TtlMillis, e.Kv.BucketOwned = nil, v.Create, v.TTL, v.Owned
-	e.Kv.Value, err = reader.Value(v)
-	return &kvpb.BackupVersion{Key: item.Key, Event: e, ReplacedNanos: v.Replaced}, err
-}
-
-func loadedVersion(saved *kvpb.BackupVersion) retained.Saved {
-	item := retained.Saved{Key: saved.Key, Gone: momentOf(saved.RemovedDelete), Created: momentOf(saved.RemovedCreation)}
-	if e, kv := saved.Event, saved.Event.GetKv(); e != nil {
-		item.Row = &retained.Version{
-			Key: saved.Key, Mod: kv.ModRevision, Sub: e.Sub, Create: kv.CreateRevision, Version: kv.Version, Lease: kv.Lease, TTL: kv.TtlMillis,
-			Size: int64(len(kv.Value)), Value: kv.Value, Time: kv.TimeNanos, Author: kv.Author, Note: kv.Note, Replaced: saved.ReplacedNanos,
-			Deleted: e.Type == kvpb.Event_DELETE, Expired: e.Expired, Purged: e.Purged, Owned: kv.BucketOwned,
-		}
+	live, err := w.live.Get(item.Key)
+	if err != nil {
+		return err
 	}
-	return item
+	w.append(l, v)
+	l.rule.Last = max(l.rule.Last, v.Mod) // the saved Last can be too low: see Rule.Through
+	if live == nil {
+		w.setMarker(l, v)
+	}
+	l.due = earliest(l.due, l.rule.expiry(v, v.Deleted && live == nil))
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -117,7 +116,7 @@ func (o *OpenChanges) AppendTo(b, recordKey []byte, last bool) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(o.first))
 	b = binary.BigEndian.AppendUint64(b, o.TS.Index())
 	b = append(b, o.Data...)
-	binary.BigEndian.PutUint32(b[start:], row.Checksum(recordKey, b[start+4:]))
+	binary.BigEndian.PutUint32(b[start:], Checksum(recordKey, b[start+4:]))
 	return b
 }
 
@@ -143,7 +142,7 @@ func decodeChangeRecord(recordKey, b []byte) (r ChangeRecord, err error) {
 	if r.Last, r.Block, err = DecodeChangeKey(recordKey); err != nil {
 		return r, err
 	}
-	if len(b) < ChangeHeaderBytes || binary.BigEndian.Uint32(b) != row.Checksum(recordKey, b[4:]) {
+	if len(b) < ChangeHeaderBytes || binary.BigEndian.Uint32(b) != Checksum(recordKey, b[4:]) {
 		return r, fmt.Errorf("%w: change record %x", store.ErrCorrupt, recordKey)
 	}
 	if b[4] != changeFormat && b[4] != changeFormatRevisionMeta {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -18,7 +17,7 @@ var ElapsedKey = []byte{PrefixElapsed}
 // ReadElapsed returns the cluster's elapsed time in milliseconds, which is 0 before the first Tick command.
 func ReadElapsed(view store.View) (int64, error) {
 	var millis [1]uint64
-	_, err := row.Get(view, ElapsedKey, millis[:], nil)
+	_, err := GetRow(view, ElapsedKey, millis[:], nil)
 	return int64(millis[0]), err
 }
 
@@ -50,7 +49,7 @@ type TTLStart struct {
 // ReadTTLStart returns the start of a key's time to live, which is zero if the key has none.
 func ReadTTLStart(view store.View, key []byte) (TTLStart, error) {
 	stateKey, words, tail := AppendTTLKey(nil, key), make([]uint64, 2), []byte(nil)
-	if _, err := row.Get(view, stateKey, words, &tail); err != nil {
+	if _, err := GetRow(view, stateKey, words, &tail); err != nil {
 		return TTLStart{}, err
 	}
 	since, err := TTLSince(stateKey, tail)

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -21,7 +20,7 @@ func sealed(id, b []byte) []byte {
 		return nil
 	}
 	b = append([]byte(nil), b...)
-	binary.BigEndian.PutUint32(b, row.Checksum(id, b[4:]))
+	binary.BigEndian.PutUint32(b, Checksum(id, b[4:]))
 	return b
 }
 
@@ -102,22 +101,22 @@ func FuzzChangeRecord(f *testing.F) {
 func FuzzRow(f *testing.F) {
 	key := AppendLeaseKey(nil, 7)
 	for words := range 4 {
-		f.Add(row.Append(nil, key, nil, make([]uint64, words)...), uint8(words))
+		f.Add(AppendRow(nil, key, nil, make([]uint64, words)...), uint8(words))
 	}
-	f.Add(row.Append(nil, key, []byte("tail"), 1, 2, 3), uint8(3))
+	f.Add(AppendRow(nil, key, []byte("tail"), 1, 2, 3), uint8(3))
 	f.Fuzz(func(t *testing.T, b []byte, words uint8) {
 		read, again := make([]uint64, words%8), make([]uint64, words%8)
 		var tail, tailAgain []byte
 		b = sealed(key, b)
-		err := row.Decode(key, b, read, &tail)
-		if strict := row.Decode(key, b, again, nil); (strict == nil) != (err == nil && len(tail) == 0) {
+		err := DecodeRow(key, b, read, &tail)
+		if strict := DecodeRow(key, b, again, nil); (strict == nil) != (err == nil && len(tail) == 0) {
 			t.Fatalf("%x: %v with a tail %q, %v without", b, err, tail, strict)
 		}
 		if err != nil {
 			return
 		}
-		encoded := row.Append(nil, key, tail, read...)
-		err = row.Decode(key, encoded, again, &tailAgain)
+		encoded := AppendRow(nil, key, tail, read...)
+		err = DecodeRow(key, encoded, again, &tailAgain)
 		if err != nil || !reflect.DeepEqual(read, again) || !bytes.Equal(tail, tailAgain) || !bytes.Equal(b, encoded) {
 			t.Fatalf("%x as %x: %v %q, then %v %q %v", b, encoded, read, tail, again, tailAgain, err)
 		}
@@ -206,7 +205,7 @@ func TestFlippedBits(t *testing.T) {
 		"chunk":  {AppendChunk(nil, chunkKey, 3, []byte("hi")), func(b []byte) error { _, err := decodeChunk(chunkKey, 3, b); return err }},
 		"change": {someChanges().AppendTo(nil, changeKey, true), func(b []byte) error { _, _, err := readAgain(changeKey, b); return err }},
 		"meta":   {AppendMeta(nil, &Meta{Index: 1}), func(b []byte) error { _, err := DecodeMeta(b); return err }},
-		"row":    {row.Append(nil, slotKey, []byte("x"), 1, 2), func(b []byte) error { return row.Decode(slotKey, b, make([]uint64, 2), new([]byte)) }},
+		"row":    {AppendRow(nil, slotKey, []byte("x"), 1, 2), func(b []byte) error { return DecodeRow(slotKey, b, make([]uint64, 2), new([]byte)) }},
 		"ttl":    {AppendRecord(nil, key, &Record{Mod: 3, TTL: 100}), func(b []byte) error { _, err := DecodeRecord(key, b); return err }},
 	} {
 		if err := c.decode(c.b); err != nil {
@@ -220,10 +219,10 @@ func TestFlippedBits(t *testing.T) {
 			c.b[bit/8] ^= 1 << (bit % 8)
 		}
 	}
-	if err := row.Decode([]byte("other"), row.Append(nil, key, nil, 1), make([]uint64, 1), nil); !errors.Is(err, store.ErrCorrupt) {
+	if err := DecodeRow([]byte("other"), AppendRow(nil, key, nil, 1), make([]uint64, 1), nil); !errors.Is(err, store.ErrCorrupt) {
 		t.Errorf("row under another key: %v", err)
 	}
-	if err := row.Decode(key, row.Append(nil, key, nil, 1), make([]uint64, 2), new([]byte)); !errors.Is(err, store.ErrCorrupt) {
+	if err := DecodeRow(key, AppendRow(nil, key, nil, 1), make([]uint64, 2), new([]byte)); !errors.Is(err, store.ErrCorrupt) {
 		t.Errorf("row of one word read as of two: %v", err)
 	}
 	if _, err := DecodeRecord([]byte("other"), AppendRecord(nil, key, &Record{})); !errors.Is(err, store.ErrCorrupt) {

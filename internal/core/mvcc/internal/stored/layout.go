@@ -24,8 +24,8 @@ import (
 //	'e'                                              elapsed time
 //	'g'                                              roster
 //	'u' | kind 1 | name                              settings, users and roles
-//	'p', 'v'                                         retention rules and their rows: package retained
-//	'J' | number 8, or nothing                       package journal
+//	'p', 'v'                                         retention rules and their rows: package retention
+//	'J' | number 8, or nothing                       package backuppages
 //	'b' | name                                       package buckets
 //	'q', 'Q'                                         package quotas
 //	'x', 'X', 'y'                                    marks of purges: purge.go

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -43,7 +42,7 @@ func LeaseOf(words [3]uint64, inline []byte) Lease {
 func IsEmptyLease(m *store.Mutation) bool {
 	var words [3]uint64
 	var tail []byte
-	return m.Key[0] == PrefixLease && row.Decode(m.Key, m.Value, words[:], &tail) == nil && LeaseOf(words, tail).Keys == 0
+	return m.Key[0] == PrefixLease && DecodeRow(m.Key, m.Value, words[:], &tail) == nil && LeaseOf(words, tail).Keys == 0
 }
 
 // ScanLeases calls fn for the leases with ids greater than after, as unsigned
@@ -52,7 +51,7 @@ func ScanLeases(view store.View, after int64, fn func(id int64, l *Lease) (bool,
 	var words [3]uint64
 	var inline []byte
 	lower := append(AppendLeaseKey(nil, after), 0)
-	return row.Scan(view, lower, []byte{PrefixLease + 1}, words[:], &inline, func(stateKey []byte) (bool, error) {
+	return ScanRows(view, lower, []byte{PrefixLease + 1}, words[:], &inline, func(stateKey []byte) (bool, error) {
 		if len(stateKey) != LeaseKeyBytes {
 			return false, fmt.Errorf("%w: lease key %x", store.ErrCorrupt, stateKey)
 		}

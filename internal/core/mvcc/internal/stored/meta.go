@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
@@ -63,13 +62,13 @@ func AppendMeta(b []byte, m *Meta) []byte {
 		b[start+4] = metaFormatAdded
 		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, m.AddedTail), m.AddedHead)
 	}
-	binary.BigEndian.PutUint32(b[start:], row.Checksum(MetaKey, b[start+4:]))
+	binary.BigEndian.PutUint32(b[start:], Checksum(MetaKey, b[start+4:]))
 	return b
 }
 
 // DecodeMeta is the inverse of AppendMeta.
 func DecodeMeta(b []byte) (Meta, error) {
-	if len(b) < metaBytes || binary.BigEndian.Uint32(b) != row.Checksum(MetaKey, b[4:]) {
+	if len(b) < metaBytes || binary.BigEndian.Uint32(b) != Checksum(MetaKey, b[4:]) {
 		return Meta{}, fmt.Errorf("%w: meta record", store.ErrCorrupt)
 	}
 	if b[4] < metaFormat || b[4] > metaFormatAdded {

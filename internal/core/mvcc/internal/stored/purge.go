@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
@@ -76,15 +75,15 @@ func (m *PurgeMark) Rows() (mark, index store.Mutation, err error) {
 	}
 	tail, err := proto.MarshalOptions{Deterministic: true}.Marshal(&kvpb.BucketPurgeRequest{From: m.Key, To: m.End, Filter: m.Filter})
 	key, indexKey := purgeKey(PurgeNameKey(folder, name), m.Revision, m.TS), purgeKey([]byte{PrefixPurgeIndex}, m.Revision, m.TS)
-	return store.Mutation{Key: key, Value: row.Append(nil, key, tail, uint64(m.Before)), TS: m.TS},
-		store.Mutation{Key: indexKey, Value: row.Append(nil, indexKey, key), TS: m.TS}, err
+	return store.Mutation{Key: key, Value: AppendRow(nil, key, tail, uint64(m.Before)), TS: m.TS},
+		store.Mutation{Key: indexKey, Value: AppendRow(nil, indexKey, key), TS: m.TS}, err
 }
 
 // ScanPurges calls fn with the marks under a PurgeNameKey, from the revision from to the last purge of a group, until fn returns false.
 func ScanPurges(view store.View, prefix []byte, from int64, through PurgeGroup, fn func(*PurgeMark) (bool, error)) error {
 	var before [1]uint64
 	var tail []byte
-	return row.Scan(view, purgeKey(prefix, from, 0), purgeKey(prefix, through.Revision, through.TS+1), before[:], &tail, func(key []byte) (bool, error) {
+	return ScanRows(view, purgeKey(prefix, from, 0), purgeKey(prefix, through.Revision, through.TS+1), before[:], &tail, func(key []byte) (bool, error) {
 		var keys kvpb.BucketPurgeRequest
 		at := key[len(prefix):]
 		if len(at) != 16 || proto.Unmarshal(tail, &keys) != nil {
@@ -101,7 +100,7 @@ func ScanPurges(view store.View, prefix []byte, from int64, through PurgeGroup, 
 func TrimPurges(view store.View, from, to int64, limit int, ts store.TS) (muts []store.Mutation, next int64, err error) {
 	prefix, mark := []byte{PrefixPurgeIndex}, []byte(nil)
 	next = to
-	err = row.Scan(view, purgeKey(prefix, from, 0), purgeKey(prefix, to, 0), nil, &mark, func(key []byte) (bool, error) {
+	err = ScanRows(view, purgeKey(prefix, from, 0), purgeKey(prefix, to, 0), nil, &mark, func(key []byte) (bool, error) {
 		if len(muts) == 2*limit {
 			next = int64(binary.BigEndian.Uint64(key[1:]))
 			return false, nil
@@ -130,13 +129,13 @@ var purgesKey = []byte{PrefixPurges}
 // Row returns the row that stores p.
 func (p *Purges) Row(ts store.TS) (store.Mutation, error) {
 	tail, err := binary.Append(nil, binary.BigEndian, append([]PurgeGroup{p.Effective}, p.Waiting...))
-	return store.Mutation{Key: purgesKey, Value: row.Append(nil, purgesKey, tail), TS: ts}, err
+	return store.Mutation{Key: purgesKey, Value: AppendRow(nil, purgesKey, tail), TS: ts}, err
 }
 
 // ReadPurges is the inverse of Purges.Row. The result is zero before the first mark.
 func ReadPurges(view store.View) (Purges, error) {
 	var tail []byte
-	if found, err := row.Get(view, purgesKey, nil, &tail); err != nil || !found {
+	if found, err := GetRow(view, purgesKey, nil, &tail); err != nil || !found {
 		return Purges{}, err
 	}
 	groups := make([]PurgeGroup, max(len(tail)/binary.Size(PurgeGroup{}), 1))

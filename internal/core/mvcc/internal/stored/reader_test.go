@@ -7,7 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/core/store/memstore"
@@ -25,7 +24,7 @@ func evenKeys(t *testing.T) (view store.View, keys []string) {
 		}
 		if i%10 == 0 {
 			segmentKey := stored.AppendSegmentKey(nil, key)
-			rows = append(rows, store.Mutation{Key: segmentKey, Value: row.Append(nil, segmentKey, nil, 100, 10), TS: store.EndOf(100)})
+			rows = append(rows, store.Mutation{Key: segmentKey, Value: stored.AppendRow(nil, segmentKey, nil, 100, 10), TS: store.EndOf(100)})
 		}
 	}
 	state := memstore.New(nil).State()

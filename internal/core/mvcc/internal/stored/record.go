@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -113,18 +112,18 @@ func AppendRecord(b, key []byte, r *Record) []byte {
 		b = AppendRevisionMeta(b, &r.RevMeta)
 	}
 	if r.HeadSum {
-		b = binary.BigEndian.AppendUint32(b, row.Checksum(key, b[start+4:]))
+		b = binary.BigEndian.AppendUint32(b, Checksum(key, b[start+4:]))
 	}
 	if r.Chunks() == 0 {
 		b = append(b, r.Value...)
 	}
-	binary.BigEndian.PutUint32(b[start:], row.Checksum(key, b[start+4:]))
+	binary.BigEndian.PutUint32(b[start:], Checksum(key, b[start+4:]))
 	return b
 }
 
 // DecodeRecord reads the record of a key. The value is a part of b.
 func DecodeRecord(key, b []byte) (Record, error) {
-	if len(b) < recordHeaderBytes || binary.BigEndian.Uint32(b) != row.Checksum(key, b[4:]) {
+	if len(b) < recordHeaderBytes || binary.BigEndian.Uint32(b) != Checksum(key, b[4:]) {
 		return Record{}, fmt.Errorf("%w: record of key %q", store.ErrCorrupt, key)
 	}
 	r, inline, err := cutRecord(key, b)
@@ -163,7 +162,7 @@ func decodeHead(key, b []byte, verified bool) (r Record, ok bool) {
 		return r, err == nil && verified
 	}
 	sum := len(b) - len(rest) - 4
-	return r, binary.BigEndian.Uint32(b[sum:]) == row.Checksum(key, b[4:sum])
+	return r, binary.BigEndian.Uint32(b[sum:]) == Checksum(key, b[4:sum])
 }
 
 // cutRecord decodes what precedes the value, and verifies no checksum. b has at least recordHeaderBytes.
@@ -219,13 +218,13 @@ func AppendChunk(b, chunkKey []byte, mod int64, data []byte) []byte {
 	start := len(b)
 	b = binary.BigEndian.AppendUint64(append(b, 0, 0, 0, 0), uint64(mod))
 	b = append(b, data...)
-	binary.BigEndian.PutUint32(b[start:], row.Checksum(chunkKey, b[start+4:]))
+	binary.BigEndian.PutUint32(b[start:], Checksum(chunkKey, b[start+4:]))
 	return b
 }
 
 // decodeChunk reads a chunk of the value written at revision mod.
 func decodeChunk(chunkKey []byte, mod int64, b []byte) (data []byte, err error) {
-	if len(b) < ChunkHeaderBytes || binary.BigEndian.Uint32(b) != row.Checksum(chunkKey, b[4:]) ||
+	if len(b) < ChunkHeaderBytes || binary.BigEndian.Uint32(b) != Checksum(chunkKey, b[4:]) ||
 		int64(binary.BigEndian.Uint64(b[4:])) != mod {
 		return nil, fmt.Errorf("%w: chunk %q of revision %d", store.ErrCorrupt, chunkKey, mod)
 	}

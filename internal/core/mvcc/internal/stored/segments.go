@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/livekeys"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/shared/keyspace"
 )
@@ -168,7 +167,7 @@ func (s *Reader) SegmentsFrom(key, end []byte, fn func(first string, keys int64)
 	}
 	var words [2]uint64
 	var tail []byte
-	return row.Scan(s.View, lower, upper, words[:], &tail, func(stateKey []byte) (bool, error) {
+	return ScanRows(s.View, lower, upper, words[:], &tail, func(stateKey []byte) (bool, error) {
 		keys, err := SegmentKeys(words, tail, s.TS)
 		fn(string(stateKey[1:]), keys)
 		return true, err

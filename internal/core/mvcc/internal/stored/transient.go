@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -31,7 +30,7 @@ func TransientKey(revision, sub int64) []byte {
 func ReadTransient(view store.View, revision, sub int64) (*kvpb.KeyValue, error) {
 	var size [1]uint64
 	var chunk, encoded []byte
-	err := row.Scan(view, TransientKey(revision, sub), TransientKey(revision, sub+1), size[:], &chunk, func([]byte) (bool, error) {
+	err := ScanRows(view, TransientKey(revision, sub), TransientKey(revision, sub+1), size[:], &chunk, func([]byte) (bool, error) {
 		encoded = append(encoded, chunk...)
 		return true, nil
 	})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/internal/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
 	"github.com/kvorum/kvorum/internal/core/store/memstore"
@@ -121,7 +121,7 @@ func (s *Store) Count(key, end []byte) (n int64, err error) {
 }
 
 func (s *Store) PutRow(key, tail []byte, words ...uint64) {
-	s.muts = append(s.muts, store.Mutation{Key: key, Value: row.Append(nil, key, tail, words...), TS: s.Current.TS})
+	s.muts = append(s.muts, store.Mutation{Key: key, Value: stored.AppendRow(nil, key, tail, words...), TS: s.Current.TS})
 }
 
 func (s *Store) DeleteRow(key []byte) {

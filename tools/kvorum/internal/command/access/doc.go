@@ -1,2 +1,0 @@
-// Package access has the commands that control access: users, roles and certificates.
-package access

@@ -1,2 +1,0 @@
-// Package admin has the commands that operate a cluster.
-package admin

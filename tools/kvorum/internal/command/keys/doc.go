@@ -1,3 +1,0 @@
-// Package keys has the commands that read and write keys, watch and undo their changes,
-// and apply or dump them as files.
-package keys

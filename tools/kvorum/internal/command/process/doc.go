@@ -1,3 +1,0 @@
-// Package process has the commands that coordinate processes with leases, locks and
-// elections, and supply them with configuration (sync and exec).
-package process

@@ -1,0 +1,2 @@
+// Package accesscmd has the commands that control access: users, roles and certificates.
+package accesscmd

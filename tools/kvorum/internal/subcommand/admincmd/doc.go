@@ -1,0 +1,2 @@
+// Package admincmd has the commands that operate a cluster.
+package admincmd

@@ -1,0 +1,3 @@
+// Package processcmd has the commands that coordinate processes with leases, locks and
+// elections, and supply them with configuration (sync and exec).
+package processcmd
