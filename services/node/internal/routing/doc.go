@@ -8,12 +8,12 @@
 //
 // A client can publish a request at any node, and does not know which node is the leader. Two mechanisms take the request there:
 //
-//   - Subject mappings. The NATS server in each node maps its own clients' requests to subjects that only one node subscribes to:
-//     the node itself, which relays writes to the leader (see [Relay]). The mapping also adds a stamp, by which
+//   - Subject mappings (router_mappings.go). The NATS server in each node maps its own clients' requests to subjects that only one
+//     node subscribes to: the node itself, which relays writes to the leader (see [Relay]). The mapping also adds a stamp, by which
 //     late copies of a request are refused (docs/internals/decisions/0047-stamps.md).
-//   - Subscriptions to the public subjects, in a queue group, for requests that are not mapped to a node. A node subscribes to
-//     reads while Standing.Reads is set, which normally means that its state is up to date. A standby does not. Every node
-//     subscribes to writes, because NATS prefers the subscriber on the client's own server.
+//   - Subscriptions to the public subjects, in a queue group, for requests that are not mapped to a node (router_subscriptions.go).
+//     A node subscribes to reads while Standing.Reads is set, which normally means that its state is up to date. A standby does
+//     not. Every node subscribes to writes, because NATS prefers the subscriber on the client's own server.
 //
 // Both are a function of one value, the node's [Standing]. After each change, the [Handler] calls [Router.Refresh], and the
 // goroutine in [Router.Run] reads the current Standing and adjusts the subscriptions and mappings under the Router's mutex.
