@@ -24,8 +24,8 @@ import (
 	"github.com/kvorum/kvorum/internal/core/store"
 )
 
-// defaultFreeBytes is what FreeBytes answers until SetFreeBytes is called.
-const defaultFreeBytes = 1 << 40
+// freeBytes is what FreeBytes answers.
+const freeBytes = 1 << 40
 
 // Store implements store.Node. Its methods may be called by any goroutine, as
 // far as package store allows.
@@ -34,8 +34,7 @@ type Store struct {
 	log      *raftLog
 	state    *state
 	incoming *incoming // received, not installed
-	free     uint64
-	fault    error // of every write
+	fault    error     // of every write
 	closed   bool
 	// flushed, where a mistake is planted, is all of the log that a power cut
 	// leaves.
@@ -52,7 +51,6 @@ func New(bootstrap *raftpb.SnapshotMetadata) *Store {
 	return &Store{
 		log:   newLog(bootstrap),
 		state: newState(),
-		free:  defaultFreeBytes,
 	}
 }
 
@@ -83,16 +81,7 @@ func (s *Store) Receive() (store.Incoming, error) {
 
 // FreeBytes implements store.Node.
 func (s *Store) FreeBytes() (uint64, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.free, nil
-}
-
-// SetFreeBytes sets what FreeBytes answers.
-func (s *Store) SetFreeBytes(n uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.free = n
+	return freeBytes, nil
 }
 
 // Close implements store.Node. What was stored is still there for Restart and
@@ -119,7 +108,7 @@ func (s *Store) Restart() *Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.close()
-	return &Store{log: s.log.clone(), state: s.state.clone(), free: s.free}
+	return &Store{log: s.log.clone(), state: s.state.clone()}
 }
 
 // Crash closes s, if it is not closed, and returns what the same node finds

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/shared/wait"
 )
 
@@ -24,13 +23,4 @@ func (s *Session) WhileUnavailable(ctx context.Context, run func() error) error 
 			return ctx.Err()
 		}
 	}
-}
-
-// ReadPrefix connects and reads a prefix at one revision.
-func (s *Session) ReadPrefix(ctx context.Context, prefix string) (*client.Snapshot, error) {
-	c, err := s.Connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return c.Snapshot(ctx, client.Prefix(prefix))
 }
