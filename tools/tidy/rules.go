@@ -30,6 +30,7 @@ var rules = []rule{
 	{"init", "what runs at import cannot be ordered, configured or tested", checkInit},
 	{"docs", "the package comment is where a reader begins: what it is for, what it guarantees, what it does not", checkDocs},
 	{"names", "a package is a noun of the field; a grab bag has no reason to refuse anything", checkNames},
+	{"unique", "a package's name alone should say which one is meant, in code, comments and stack traces", checkUniqueNames},
 	{"paths", "the repository stands alone: a path of somebody's machine means nothing to its reader", checkPaths},
 	{"links", "a link that leads nowhere is worse than none", checkLinks},
 	{"version", "every way of building and installing must report the same release", checkVersion},
@@ -87,6 +88,21 @@ func checkNames(t *tree, report func(string, string, ...any)) {
 	t.goFiles(func(f file) {
 		if name := f.syntax.Name.Name; slices.Contains(refused, name) {
 			report(f.path, "a package called %s", name)
+		}
+	})
+}
+
+// checkUniqueNames exempts programs, tests, the suites and their helpers below tests, and the testkit that any library may have.
+func checkUniqueNames(t *tree, report func(string, string, ...any)) {
+	dirs := map[string][]string{} // by the package's name
+	t.goFiles(func(f file) {
+		name, dir := f.syntax.Name.Name, path.Dir(f.path)
+		if f.test || name == "main" || name == "testkit" || within(dir, "tests") || slices.Contains(dirs[name], dir) {
+			return
+		}
+		dirs[name] = append(dirs[name], dir)
+		if first := dirs[name][0]; first != dir {
+			report(dir, "a second package called %s, after %s: rename or merge one of them", name, first)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // TestRepository holds the rules against the repository itself.
@@ -138,6 +140,30 @@ func TestRules(t *testing.T) {
 		if !found {
 			t.Errorf("%s: %s: %q is not refused with %q: %v", tt.rule, tt.path, tt.content, tt.want, violations)
 		}
+	}
+}
+
+func TestPackageNamesAreUnique(t *testing.T) {
+	for _, c := range []struct {
+		name, first, second string
+		want                []string
+	}{
+		{"lease", "internal/core/lease/a.go", "services/node/internal/lease/a.go", []string{"services/node/internal/lease"}},
+		{"lease", "internal/core/lease/a.go", "tools/bench/internal/other/a.go", []string{"tools/bench/internal/other"}},
+		{"lease", "internal/core/lease/a.go", "internal/core/lease/b.go", nil},
+		{"lease", "internal/core/lease/a.go", "services/node/internal/lease/a_test.go", nil},
+		{"lease", "internal/core/lease/a.go", "tests/lease/a.go", nil},
+		{"main", "tools/sim/a.go", "tools/site/a.go", nil},
+		{"testkit", "internal/natsbus/internal/testkit/a.go", "services/etcd/internal/testkit/a.go", nil},
+	} {
+		source := &fstest.MapFile{Data: []byte("package " + c.name)}
+		var refused []string
+		for _, v := range must.In(t).Get(check(fstest.MapFS{c.first: source, c.second: source}, rules)) {
+			if v.reason == reason("unique") {
+				refused = append(refused, v.path)
+			}
+		}
+		must.DeepEqual(t, refused, c.want)
 	}
 }
 
