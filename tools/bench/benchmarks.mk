@@ -134,7 +134,7 @@ degraded: ## slow links, disks and processors beside etcd, in tools/bench/result
 	cd tools/bench && GOWORK=off go run . degraded \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(SUMMARY)) $(FLAGS)
 
-growth: ## commands, requests, pages and listing calls at two sizes, in tools/bench/results/growth.md, in 10 minutes (ROWS='kvorum log*')
+growth: ## commands, requests, pages and listing calls at two sizes, the worst in tools/bench/results/growth.md, in 10 minutes (ROWS='kvorum log*')
 	$(if $(ROWS),[ -d bin/bench/packages ] ||) sh tests/conformance/install.sh bin/bench/packages >/dev/null
 	cd tools/bench && GOWORK=off go run . growth --packages $(RESULTS)/packages \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/growth.md) $(FLAGS)

@@ -38,7 +38,7 @@ func parseFlags(args []string) (o options, err error) {
 	f.StringVar(&o.bin, "bin", "", "folder with the programs of Kvorum and its peers; built if empty")
 	f.StringVar(&o.packages, "packages", "../../bin/bench/packages", "folder in which tests/conformance/install.sh has installed the Python and TypeScript packages")
 	f.StringVar(&o.dir, "dir", "", "folder for the data; a temporary one if empty")
-	f.StringVar(&o.markdown, "markdown", "", "page to write the tables into; its introduction stays")
+	f.StringVar(&o.markdown, "markdown", "", "page to write the worst rows into; its introduction stays")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -48,7 +48,7 @@ func parseFlags(args []string) (o options, err error) {
 	o.rows = allRows()
 	for _, p := range *patterns {
 		if !slices.ContainsFunc(o.rows, func(r row) bool { return pattern.Matches(p, r.name()) }) {
-			return o, fmt.Errorf("--rows %s matches no row: tools/bench/results/growth.md lists them", p)
+			return o, fmt.Errorf("--rows %s matches no row: they are in tools/bench/internal/growth/rows_*.go", p)
 		}
 	}
 	o.rows = slices.DeleteFunc(o.rows, func(r row) bool { return !pattern.MatchesAny(*patterns, r.name()) })
@@ -89,16 +89,16 @@ func Run(ctx context.Context, args []string) error {
 			return fmt.Errorf("%d keys: %w", keys, err)
 		}
 	}
-	text := fmt.Sprintf("n is %d and %d. %s. %s. The run took %v.\n%s", o.keys, factor*o.keys, markdown.Versions(versions), procs.Machine(),
-		time.Since(began).Round(time.Second), tables(results))
-	fmt.Print(text)
+	setup := fmt.Sprintf("n is %d and %d. %s. %s. The run took %v.\n", o.keys, factor*o.keys, markdown.Versions(versions), procs.Machine(),
+		time.Since(began).Round(time.Second))
+	fmt.Print(setup, tables(results))
 	for _, r := range results {
 		err = errors.Join(err, r.err)
 	}
 	if err != nil || o.markdown == "" {
 		return err
 	}
-	return markdown.Replace(o.markdown, "Growth", text)
+	return markdown.Replace(o.markdown, "Growth", setup+tables(worst(results)))
 }
 
 // measureSize starts and fills the servers, and measures all rows, stage by stage. The peers run only at the larger size.

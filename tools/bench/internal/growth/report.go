@@ -11,6 +11,9 @@ const (
 	constantGrowthMax = 3
 )
 
+// worstPeerRatio is the multiple of the peer's time above which a job is among the worst.
+const worstPeerRatio = 3
+
 // noiseSeconds is the time below which growth is not marked, because it varies too much.
 const noiseSeconds = 0.002
 
@@ -21,25 +24,47 @@ type result struct {
 	err  error
 }
 
+// growthMax returns the goal for the result's growth.
+func (r result) growthMax() float64 {
+	limit := float64(constantGrowthMax)
+	if r.linear {
+		limit = linearGrowthMax
+	}
+	return max(limit, noiseSeconds/r.ours[0].cpuSeconds)
+}
+
+// worst returns the results that grow too much, or take much longer than their peer.
+func worst(results []result) (kept []result) {
+	for _, r := range results {
+		small, large, peer := r.ours[0].cpuSeconds, r.ours[1].cpuSeconds, r.peer.cpuSeconds
+		if exceeds(large/small, r.growthMax()) || (peer > 0 && exceeds(large/peer, worstPeerRatio)) {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}
+
+// exceeds compares a ratio as it is printed.
+func exceeds(ratio, limit float64) bool { return ratio >= limit+0.05 }
+
 // cells returns the result's figures. Those that miss a goal are bold.
 func (r result) cells() []string {
 	small, large := r.ours[0].cpuSeconds, r.ours[1].cpuSeconds
-	expected, limit := "1", float64(constantGrowthMax)
+	expected := "1"
 	if r.linear {
-		expected, limit = fmt.Sprint(factor), linearGrowthMax
+		expected = fmt.Sprint(factor)
 	}
-	limit = max(limit, noiseSeconds/small)
 	peer, ratio := "", ""
 	if r.peer.cpuSeconds > 0 {
 		peer, ratio = milliseconds(r.peer.cpuSeconds), marked(large/r.peer.cpuSeconds, 1)
 	}
-	return []string{milliseconds(small), milliseconds(large), marked(large/small, limit), expected, peer, ratio,
+	return []string{milliseconds(small), milliseconds(large), marked(large/small, r.growthMax()), expected, peer, ratio,
 		fmt.Sprint(r.ours[1].clientBytes / 1e6), fmt.Sprint(r.ours[1].serverBytes / 1e6)}
 }
 
 func marked(ratio, limit float64) string {
 	text := fmt.Sprintf("%.1f", ratio)
-	if ratio >= limit+0.05 { // as it is printed
+	if exceeds(ratio, limit) {
 		return "**" + text + "**"
 	}
 	return text

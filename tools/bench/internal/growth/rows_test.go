@@ -32,3 +32,20 @@ func TestMissedGoalsAreBold(t *testing.T) {
 		must.Equal(t, cells[5], c.vsPeer)
 	}
 }
+
+func TestOnlyTheWorstRowsAreKept(t *testing.T) {
+	for _, c := range []struct {
+		linear      bool
+		large, peer float64
+		kept        int
+	}{
+		{true, 15, 0, 0},
+		{true, 16, 0, 1},
+		{false, 3, 1, 0},
+		{false, 4, 4, 1},
+		{false, 2, 0.5, 1},
+	} {
+		r := result{linear: c.linear, ours: [2]cost{{cpuSeconds: 1}, {cpuSeconds: c.large}}, peer: cost{cpuSeconds: c.peer}}
+		must.Equal(t, len(worst([]result{r})), c.kept)
+	}
+}
