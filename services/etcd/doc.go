@@ -29,6 +29,11 @@
 // client asks. If the store cannot do what an RPC asks for, the answer is
 // Unimplemented with an explanation. docs/reference/etcd-compatibility.md lists all
 // differences.
+// # Watches and locks
+//
+// Watches do not use the fan-out, because etcd promises previous values, and a revision with every message. While somebody watches,
+// the gateway follows the committed events by long polls (decision 18). Locks and elections are etcd's own client-side recipes,
+// which the gateway runs against itself, so they exclude everyone else who uses those recipes.
 //
 // # Users
 //

@@ -4,8 +4,7 @@
 // ends.
 //
 // This package only reads the configuration, connects the components (node.go), and starts and
-// stops them (run.go). The components are in internal; ARCHITECTURE.md has their diagram, and
-// the path of a write.
+// stops them (run.go). The components are in internal; ARCHITECTURE.md has the path of a write through them.
 //
 // The first storage error stops the node: nothing is acknowledged after it. A
 // node whose data is damaged becomes one that answers for its status alone, until

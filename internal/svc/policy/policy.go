@@ -6,6 +6,9 @@
 // Gateways and fan-outs store nothing, so they also fetch the nodes' revocation lists: see FetchRevocations.
 //
 // To compare another setting, add a row to rules, and have the programs report it with Set.
+//
+// CAs, revocation lists and issuers are not replicated, because a node needs them before it can reach the others. A program whose
+// policy differs is only reported, because refusing it would stop every rolling change.
 package policy
 
 import (

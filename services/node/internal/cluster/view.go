@@ -1,5 +1,20 @@
 // Package cluster knows who this node is, who the other members are, and how to reach them.
 // It works without Raft, so that a node can join or rebuild before it has any state.
+//
+// # Identity
+//
+// The ids of founders are derived from their names, those of later members from a name and a random number, and the cluster's id
+// from the names of its founders and a token. They are stored with the data, compared at every start, and part of every message
+// between nodes.
+//
+// Clusters with the same names and token have the same id, which cannot change: releases compare it, and etcd's clients see it. So
+// the list of members also has a UID, derived from their random incarnations; a restore makes a new one. Routes to other clusters
+// are closed (decision 48).
+//
+// A revision means something only in one store. So replies and events carry the UID, and whoever keeps a revision compares it: a
+// gateway then forgets what it has seen and cancels its watches, a fan-out whose own cluster is gone starts anew, and the Go client
+// ends watches and paged reads with the error "compacted". The KeyValue API has no place for the UID, and refuses to resume after a
+// revision that the store has not reached, or skipped in a restore.
 package cluster
 
 import (

@@ -1,6 +1,10 @@
 // Package membership keeps a running node and its cluster in agreement about who is a member: the
 // first start, handshakes that detect rolled-back data, address changes, replacing and leaving,
 // and upgrades of the cluster version.
+//
+// A node announces its own addresses to the leader. Without a leader, it also looks for the others at the addresses in --peers and
+// through --join. A learner is promoted when it lags by less than a quarter of a second, or steadily by less than an election
+// timeout more than the voters, and has applied all but about 1,000 entries.
 package membership
 
 import (

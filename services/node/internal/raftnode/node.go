@@ -32,6 +32,10 @@
 // A write is durable because it is in the log; the state is not synced for a reply. [Node.Checkpoint] syncs the state and records
 // its index before the log is truncated, and a restart applies the entries after that index again. After an error of the log or
 // the state machine, the node calls Options.Fail and acknowledges nothing more.
+//
+// The log is truncated behind the checkpoint and behind what followers still need, up to a limit. A follower that is further behind
+// gets a snapshot, which it writes directly to tables and verifies before it installs it. A transfer outlasts its sender's
+// leadership, and heartbeats tell all nodes which log to keep for it.
 package raftnode
 
 import (
