@@ -164,7 +164,7 @@ linters:
       - {linters: *all-but-vet, path: '^tests/etcd/(text_test|txn_test|watch_test)\.go$'}
       - {linters: *all-but-vet, path: '^tests/harness/(harness)\.go$'}
       - {linters: *all-but-vet, path: '^tools/bench/(deliveries|doc|failover|figure|figure_test|goals|groups|keys|leases|limits|loop|main|options|options_test|profile)\.go$'}
-      - {linters: *all-but-vet, path: '^tools/bench/(profile_test|recorded|render|report|report_test|result|rows|run|run_test|runner|semantics_test|smoke_test|watch)\.go$'}
+      - {linters: *all-but-vet, path: '^tools/bench/(profile_test|render|report|report_test|result|rows|run|run_test|runner|semantics_test|smoke_test|watch)\.go$'}
       - {linters: *all-but-vet, path: '^tools/bench/internal/drivers/(build|etcd|gateway|jetstream|kvorum|ready)\.go$'}
       - {linters: *all-but-vet, path: '^tools/bench/internal/procs/(usage)\.go$'}
       - {linters: *all-but-vet, path: '^tools/kvorum/(main)\.go$'}
