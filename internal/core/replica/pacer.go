@@ -114,8 +114,12 @@ func (p *pacer) Drained(completed, queued int, now, least int64) {
 	p.loop.observe(completed, queued, p.returning.timedOut(), now)
 	if p.loop.assumed() {
 		// The wait ends if no request arrives for as long as a batch takes. The missing clients are then slow or distant, and the
-		// other clients could have been served in that time.
-		p.returning.beginForLoop(completed+queued, now, least, p.gapMax, p.took)
+		// other clients could have been served in that time. But a follower's client needs longer than that for a write, because the
+		// reply and the next write pass through two nodes. Among few clients, no other write arrives meanwhile to extend the wait.
+		if completed > 1 && completed+queued < manyRequests {
+			least *= 2
+		}
+		p.returning.beginForLoop(completed+queued, now, least, p.gapMax, max(least, p.took))
 		return
 	}
 	p.returning.begin(completed+queued, now, least, min(p.gapMax/2, p.next()-now))

@@ -177,6 +177,13 @@ func TestClientsShareEntries(t *testing.T) {
 	}
 }
 
+// A follower's client needs longer for its next write than the leader's own. One client at each node shares an entry all the same.
+func TestClientsOfFollowersShareEntries(t *testing.T) {
+	if writes, entries := runClosedLoop(t, "put", 2, []int64{0, ms, ms}); writes < entries*5/2 {
+		t.Errorf("%d writes of three clients took %d entries", writes, entries)
+	}
+}
+
 // Clients that are distant, or that pause between requests, do not set the pace of a closed loop.
 func TestSlowClientsDoNotDelayAClosedLoop(t *testing.T) {
 	for _, kind := range loadKinds[:2] {
@@ -184,9 +191,9 @@ func TestSlowClientsDoNotDelayAClosedLoop(t *testing.T) {
 			fast, slow int
 			pause      int64
 		}{{8, 1, ms}, {16, 1, 2 * ms}, {64, 1, 6 * ms}, {64, 4, 6 * ms}, {16, 4, 2 * ms}, {16, 8, 3 * ms}, {32, 16, 5 * ms}} {
-			alone := closedLoopRequests(t, kind, make([]int64, c.fast))
+			alone, _ := runClosedLoop(t, kind, 1, make([]int64, c.fast))
 			pauses := append(make([]int64, c.fast), slices.Repeat([]int64{c.pause}, c.slow)...)
-			mixed := closedLoopRequests(t, kind, pauses)
+			mixed, _ := runClosedLoop(t, kind, 1, pauses)
 			if mixed < alone*3/4 { // depending on the seed, the worst case is near 80% or near 105%
 				t.Errorf("%s: %d clients completed %d requests alone, and %d with %d slow ones", kind, c.fast, alone, mixed, c.slow)
 			}
@@ -194,17 +201,16 @@ func TestSlowClientsDoNotDelayAClosedLoop(t *testing.T) {
 	}
 }
 
-// closedLoopRequests returns how many requests clients complete in 200 ms, after a warm-up. Each client
+// runClosedLoop returns how many requests clients complete in 200 ms, and in how many entries, after a warm-up. Each client
 // sends its next request when its pause has passed after a reply.
-func closedLoopRequests(t *testing.T, kind string, pauses []int64) int {
+func runClosedLoop(t *testing.T, kind string, slowdown int64, pauses []int64) (requests, entries int) {
 	l := newLoad(t, 0, kind)
-	l.cpu, l.syncMin = &machine{slowdown: 1}, ms/20
+	l.cpu, l.syncMin = &machine{slowdown: slowdown}, ms/20
 	due := make([]int64, len(pauses))
 	for client := range due {
 		due[client] = l.now + int64(client)*ms/10
 	}
 	var waiting []int // the clients whose requests are open, oldest first
-	var warmUp int
 	for began := l.now; l.now < began+400*ms; {
 		for client, at := range due {
 			if at <= l.now {
@@ -219,10 +225,10 @@ func closedLoopRequests(t *testing.T, kind string, pauses []int64) int {
 			due[client] = l.now + ms/5 + l.cpu.spend(l.now, requestCost) + pauses[client]
 		}
 		if l.now < began+200*ms {
-			warmUp = len(l.took)
+			requests, entries = len(l.took), len(l.log)
 		}
 	}
-	return len(l.took) - warmUp
+	return len(l.took) - requests, len(l.log) - entries
 }
 
 // Random arrivals on a busy machine are rarely held up by the test for a closed loop.

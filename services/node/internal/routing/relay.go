@@ -58,8 +58,7 @@ type Relay struct {
 	mu          sync.Mutex
 	queue       *resend.Queue[relayCall]
 	unsentBytes int
-	latency     time.Duration // a moving average of the time until a call is answered
-	timed       bool          // Run checks the calls for their expiry without being woken
+	timed       bool // Run checks the calls for their expiry without being woken
 	// sending is set while a goroutine is in send, which owns the buffers frame and outgoing. sendAgain tells it of further calls.
 	sending, sendAgain bool
 	frame              []byte
@@ -208,7 +207,6 @@ func (r *Relay) Run(ctx context.Context) {
 			due = time.After(interval)
 		}
 		r.mu.Unlock()
-		time.Sleep(r.gatherTime())
 	}
 }
 

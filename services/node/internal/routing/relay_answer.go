@@ -150,7 +150,6 @@ func (r *Relay) settle(a *RelayRecord) (*relayCall, resend.Verdict) {
 	case outcome == resend.Interrupted && queued.Waits: // the answer tells the client to repeat an id that it does not have
 		verdict = resend.Unknown
 	}
-	r.latency += (time.Duration(now-c.arrived) - r.latency) / 8
 	return c, verdict
 }
 

@@ -5,31 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
-	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/natsbus"
 	"github.com/kvorum/kvorum/internal/protocol/stamp"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/services/node/wire"
 )
-
-// While gatherFrom writes are unanswered, frames are sent an eighth of the leader's latency apart, but at most gatherMax. Without
-// that pause, most frames would have one request.
-const (
-	gatherFrom = 4
-	gatherMax  = 4 * time.Millisecond
-)
-
-func (r *Relay) gatherTime() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if leader, _ := r.queue.Leader(); r.Lane != wire.LaneOrdered || leader == r.Name || r.queue.InFlight() < gatherFrom {
-		return 0
-	}
-	return min(r.latency/8, gatherMax)
-}
 
 // send passes on the calls that can be sent now. The caller holds mu, which send releases meanwhile.
 //
