@@ -59,9 +59,11 @@ uploads: ## puts of 100 kB with etcd's client, beside etcd and the previous rele
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows uploads-fairness/24 --systems $(SYSTEMS) $(PAIRED) --time 250ms --markdown $(RESULTS)/uploads.md $(FLAGS)
 
+NATS_KV_ROWS := connections-put/*,connections-get-serializable/*
+
 nats-kv: ## 3 and 64 KeyValue clients, beside JetStream with synced writes and the previous release, in 2 minutes
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),connections-put/*,connections-get-serializable/*)' --connections 3/3,64/64 \
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(NATS_KV_ROWS))' --connections 3/3,64/64 \
 		--systems nats-kv,js-always --keys 10000 $(PAIRED) --markdown $(RESULTS)/nats-kv.md $(FLAGS)
 
 KEYS ?= 1000000
