@@ -151,7 +151,11 @@ func (m *model) run() error {
 		switch n := m.rng.IntN(100); {
 		case n < 42:
 			m.write()
-		case n < 47:
+		case n < 44:
+			m.wait()
+		case n < 47: // random writes seldom leave a purged value in the history for that long
+			m.commit(m.parse(`put {key: "/b/1" value: "%d"}`, m.rng.Uint32()))
+			m.commit(m.parse(`bucket_write {key: "/b/1" operation: PURGE}`))
 			m.wait()
 		case n < 60:
 			m.compact()
