@@ -115,7 +115,7 @@ func (s *shell) awaitUnschedulable() {
 
 func (s *shell) expectMachines(want ...string) {
 	s.t.Helper()
-	got := strings.Fields(s.run("kubectl get pods -o jsonpath={..spec.nodeName}"))
+	got := strings.Fields(s.run("kubectl get pods --selector app.kubernetes.io/component=node -o jsonpath={..spec.nodeName}"))
 	if slices.Sort(got); !slices.Equal(got, want) {
 		s.t.Errorf("the nodes are on %v, want %v", got, want)
 	}
