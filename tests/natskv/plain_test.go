@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -22,8 +23,11 @@ func TestPlainPutOutlastsLossOfQuorum(t *testing.T) {
 	leader := c.Leader()
 	nc := connect(t, c.URLs[(leader+1)%3])
 	kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "b"})
+	cl := c.ClientOf((leader + 1) % 3)
 	c.Nodes[(leader+2)%3].Kill()
 	c.Nodes[leader].Kill()
+	// If both writes had been sent to the dead leader, the second might have taken effect, so the first could not be repeated.
+	c.AwaitStatus("the node to lose its leader", cl, (leader+1)%3, func(s *kvpb.StatusResponse) bool { return s.GetLeader() == "" })
 	must.OK(t, nc.Publish("$KV.b.plain", nil))
 	if _, err := kv.Put(waittest.Context(t), "request", nil); err == nil {
 		t.Fatal("a put has succeeded without a quorum")
