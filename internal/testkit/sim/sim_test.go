@@ -61,6 +61,9 @@ func TestSeeds(t *testing.T) {
 		if name == "Rests" || name == "Publishers" { // always 0
 			continue
 		}
+		if name == "Hidden" { // it takes a long run or a jump of the clock: see TestPurgesOfBothVersionsInOneLog
+			continue
+		}
 		if f := v.Field(i); f.Kind() == reflect.Int && f.Int() == 0 {
 			t.Errorf("no %s in all runs", name)
 		}
