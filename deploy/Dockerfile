@@ -32,7 +32,7 @@ LABEL org.kvorum.stage=product \
     org.opencontainers.image.description="A distributed key-value store for coordination data on NATS, with etcd's API" \
     org.opencontainers.image.source=https://github.com/kvorum/kvorum \
     org.opencontainers.image.licenses=Apache-2.0 \
-    org.opencontainers.image.version=${VERSION:-0.10.0}
+    org.opencontainers.image.version=${VERSION:-0.11.0}
 COPY --from=build /out/bin/ /
 COPY LICENSE THIRD_PARTY_NOTICES /licenses/
 # A new named volume takes the owner of the directory that it is mounted on.

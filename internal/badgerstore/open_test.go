@@ -42,7 +42,7 @@ func TestOpenRefuses(t *testing.T) {
 		{"another cluster", other(func(c *Config) { c.Identity.ClusterID++ }), ErrOtherCluster, "initial members"},
 		{"another node", other(func(c *Config) { c.Identity.NodeID++ }), ErrOtherNode, `node "node-1"`},
 		{"another name", other(func(c *Config) { c.Identity.Name = "x" }), ErrOtherNode, `node "x"`},
-		{"newer format", write("IDENTITY", `{"format":13,"cluster_id":7,"node_id":1,"name":"node-1"}`), ErrNewerFormat, "format 13"},
+		{"newer format", write("IDENTITY", `{"format":14,"cluster_id":7,"node_id":1,"name":"node-1"}`), ErrNewerFormat, "format 14"},
 		{"older format", write("IDENTITY", `{"format":1,"cluster_id":7,"node_id":1,"name":"node-1"}`), store.ErrCorrupt, "format 1"},
 		{"damaged identity", write("IDENTITY", `{"format"`), store.ErrCorrupt, "IDENTITY"},
 		{"empty identity", write("IDENTITY", `{}`), store.ErrCorrupt, "IDENTITY"},

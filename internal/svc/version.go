@@ -4,7 +4,7 @@ import "cmp"
 
 // release is the version of this source. tools/tidy checks the copies that the chart, the image's
 // label and the changelog need.
-const release = "0.10.0"
+const release = "0.11.0"
 
 // Version replaces the release's number in a build with
 // -ldflags "-X github.com/kvorum/kvorum/internal/svc.Version=...".

@@ -247,8 +247,7 @@ func TestBucketsAndRetention(t *testing.T) {
 	purge := b.follow(list, "/purge")
 	s.put(odd, "2")
 	purge = b.read(http.StatusConflict, b.submit(purge))
-	has(t, b.read(http.StatusConflict, b.submit(purge)), "Nothing was purged")
-	has(t, b.read(http.StatusOK, b.submit(purge, "compact", "on")), "Purged 1 retained version, and compacted")
+	has(t, b.read(http.StatusOK, b.submit(purge)), "Purged 1 retained version. Within a minute")
 	has(t, b.done(b.read(http.StatusConflict, b.submit(remove))), "no retention rules")
 
 	s.cfg.ReadOnly = true

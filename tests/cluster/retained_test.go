@@ -164,7 +164,6 @@ func TestHistoryCommands(t *testing.T) {
 
 	k.want(0, `- /app/a\n\+ /app/a\n\+ /app/b\n`, "to undo this, use kvorum revert --server=.* --to "+rev(7)+" /app/\n", "revert", "/app/", "--to", then, "--note", "undo")
 	k.want(0, `.*\n(`+rev(8)+` .* undo\n){2}`, "^$", "log", "/app/", "--limit", "2")
-	k.want(1, "", "to revision "+rev(8)+": use", "retain", "/app/a", "--purge")
 	k.want(0, "2\n", "^$", "retain", "/app/a", "--purge", "--compact")
 	k.want(0, `.*\n.* undo\n`, "", "log", "/app/a")
 	k.want(3, "", "no retention rule", "retain", "/app", "--remove")

@@ -20,12 +20,9 @@ import (
 // The test waits for the delay of purges, which is up to 50 seconds.
 func TestPurgeHidesValuesWithoutACompaction(t *testing.T) {
 	t.Parallel()
-	c := harness.StartFrom(t, harness.NextRelease(t), options)
+	c := harness.Start(t, options)
 	r, probes := plantSecret(t, c)
-	kvorum := func(args ...string) string {
-		out, _ := harness.Command(t, "kvorum", append([]string{"--server", c.URLs[0]}, args...)...).CombinedOutput() // the caller checks the output
-		return string(out)
-	}
+	kvorum := kvorumOf(t, c)
 	console := startConsole(t, c)
 
 	checkDiffs := purgeAmongMany(t, c.Client(), kvorum)
@@ -118,6 +115,14 @@ func purgeAmongMany(t *testing.T, c *client.Client, kvorum func(...string) strin
 		wantDiff(1)
 		must.In(t).Get(c.DeleteRange(t.Context(), client.Prefix("/many/")))
 		wantDiff(keys - 4)
+	}
+}
+
+// kvorumOf returns a function that runs the command with a cluster, and returns all that it prints.
+func kvorumOf(t *testing.T, c *harness.Cluster) func(args ...string) string {
+	return func(args ...string) string {
+		out, _ := harness.Command(t, "kvorum", append([]string{"--server", c.URLs[0]}, args...)...).CombinedOutput() // the caller checks the output
+		return string(out)
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 
 // The meaning of the unreleased cluster version can still change, so a build of the newest commit must not open data that has it.
 func TestOnlyTestsReachTheUnreleasedVersion(t *testing.T) {
+	if roster.Unreleased == roster.Version {
+		t.Skip("no change since the last release needs a new cluster version")
+	}
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	harness.RestartFrom(harness.NextRelease(t), c.Nodes...)

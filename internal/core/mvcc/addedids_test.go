@@ -21,7 +21,7 @@ func (m *idMachine) relayedPut(unique int) *command.Command {
 }
 
 func TestAddedIDsEvictOnlyEachOther(t *testing.T) {
-	m := newIDMachine(t, roster.Unreleased, 1<<20) // room for 8 added ids
+	m := newIDMachine(t, roster.Version, 1<<20) // room for 8 added ids
 	m.write()
 	var repeats []*command.Command
 	for i := range 200 {
@@ -47,7 +47,7 @@ func TestAddedIDsEvictOnlyEachOther(t *testing.T) {
 }
 
 func TestAFullWindowRefusesNoAddedID(t *testing.T) {
-	m := newIDMachine(t, roster.Unreleased, 1<<20)
+	m := newIDMachine(t, roster.Version, 1<<20)
 	for !m.dedup.Full(m.roster) {
 		m.write()
 	}
@@ -55,7 +55,7 @@ func TestAFullWindowRefusesNoAddedID(t *testing.T) {
 }
 
 func TestAPurgeReachesTheRepliesOfAddedIDs(t *testing.T) {
-	m := newIDMachine(t, roster.Unreleased, 1<<20)
+	m := newIDMachine(t, roster.Version, 1<<20)
 	m.relayedPut(1)
 	repeat := m.relayedPut(2)
 	if res := m.apply(repeat); !res.Duplicate || res.Omitted {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/internal/core/roster"
 	"github.com/kvorum/kvorum/internal/core/store"
@@ -86,7 +87,7 @@ func (r *purgeRun) change(text string, purges func(*putVersion) bool) {
 		}
 	}
 	for _, v := range r.versions {
-		if purges != nil && v.replaced && purges(v) && r.m.Published().Roster.Version == roster.Unreleased {
+		if purges != nil && v.replaced && purges(v) && capability.PurgeMarks.In(r.m.Published().Roster) {
 			v.purgedAt = cmp.Or(v.purgedAt, r.now)
 		}
 	}
@@ -173,10 +174,10 @@ func (r *purgeRun) check() {
 func TestPurgesHideExactlyTheirValues(t *testing.T) {
 	hidden := 0
 	for seed := range uint64(20) {
-		r := &purgeRun{purgeMachine: newPurgeMachine(t, roster.Unreleased-1), rng: rand.New(rand.NewPCG(seed, 0))}
+		r := &purgeRun{purgeMachine: newPurgeMachine(t, uint32(capability.PurgeMarks)-1), rng: rand.New(rand.NewPCG(seed, 0))}
 		for step := range 150 {
 			if step == 20 {
-				r.raiseTo(roster.Unreleased)
+				r.raiseTo(roster.Version)
 			}
 			r.step()
 			r.check()
@@ -212,7 +213,7 @@ func TestWhatAPurgeDoesNotHide(t *testing.T) {
 			`retain {prefix: "/b/kept"}`, `bucket_write {key: "/b/kept" value: "new"}`, `bucket_purge {bucket: "b" keep: 2}`,
 		},
 	} {
-		b := newPurgeMachine(t, roster.Unreleased)
+		b := newPurgeMachine(t, roster.Version)
 		b.do(`bucket_set {name: "b" settings {history: 5} update: true}`)
 		b.do(`retain {prefix: "/b/kept" versions: 5}`)
 		put := b.do(`bucket_write {key: "/b/kept" value: "v"}`)
@@ -227,7 +228,7 @@ func TestWhatAPurgeDoesNotHide(t *testing.T) {
 }
 
 func TestPurgeEndsNoRunningBackup(t *testing.T) {
-	b := newPurgeMachine(t, roster.Unreleased)
+	b := newPurgeMachine(t, roster.Version)
 	b.do(`put {key: "/a" value: "%s"}`, strings.Repeat("v", 1000))
 	put := b.do(`bucket_write {key: "/b/k" value: "secret"}`)
 	page := func(ask *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
@@ -290,7 +291,7 @@ func (i countedIterator) Next() bool { *i.reads++; return i.Iterator.Next() }
 
 func TestReadsDoNotGrowWithPurges(t *testing.T) {
 	reads := func(purges int) (start, current, old int) {
-		b, n := newPurgeMachine(t, roster.Unreleased), 0
+		b, n := newPurgeMachine(t, roster.Version), 0
 		put := b.do(`put {key: "/b/k" value: "old"}`)
 		b.do(`put {key: "/b/k" value: "new"}`)
 		for i := range purges {
@@ -315,7 +316,7 @@ func TestReadsDoNotGrowWithPurges(t *testing.T) {
 }
 
 func TestWritingTransactionReadsBoundedMarks(t *testing.T) {
-	b := newPurgeMachine(t, roster.Unreleased)
+	b := newPurgeMachine(t, roster.Version)
 	put := b.do(`put {key: "/b/k" value: "old"}`)
 	b.do(`put {key: "/b/k" value: "new"}`)
 	for range loggedMarksMax + 1 {

@@ -13,7 +13,7 @@ import (
 )
 
 // Version is the newest cluster version that users get. See Unreleased for the next one.
-const Version = 10
+const Version = 11
 
 // OldestServed is the lowest cluster version at which a node serves clients. The state machine applies the log of every version.
 const OldestServed = 10

@@ -2,6 +2,7 @@ package roster
 
 // Unreleased is the cluster version of the next release. Its meaning can still change, so no user's data may have it. The state
 // machine applies it, but only a node that was linked for tests confirms it to the leader, or opens a data directory that has it.
+// It equals Version until a change needs a new version.
 const Unreleased = 11
 
 // linkedForTests is set by the linker's flag -X. See NextRelease in tests/harness.

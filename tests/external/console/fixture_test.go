@@ -85,7 +85,7 @@ func query(pairs ...string) string {
 // folder that has inKey in its name. Users, roles and whatever is typed into a field have inText in theirs.
 func uses(t *testing.T, c *harness.Cluster, inKey, inText string) map[string]use {
 	s, ctx, in := store{t, c.Client()}, t.Context(), "/uses"+inKey+"/"
-	s.put(in+"purged", "1") // first, so that its compaction leaves the other histories
+	s.put(in+"purged", "1")
 	s.put(in+"purged", "2")
 	restored, reverted := s.put(in+"restored", "1"), s.put(in+"reverted", "1")
 	for _, key := range []string{"restored", "reverted", "edited", "deleted"} {
@@ -126,7 +126,7 @@ func uses(t *testing.T, c *harness.Cluster, inKey, inText string) map[string]use
 		"/delete":        {query: query("key", in+"deleted")},
 		"/history":       {query: query("key", in+"restored", "revision", fmt.Sprint(restored))},
 		"/undo":          {query: query("key", in+"reverted", "revision", fmt.Sprint(reverted))},
-		"/purge":         {query("key", in+"purged"), []string{"compact", "on"}},
+		"/purge":         {query: query("key", in+"purged")},
 		"/release":       {query: query("key", s.contend(in+"released", "holder"))},
 		"/revoke-lease":  {query: "id=" + lease},
 		"/add-user":      {"", []string{"name", added, "no-password", "on"}},

@@ -117,9 +117,6 @@ func busyTargets(t *testing.T, b *tab, s store) {
 		write()
 		b.press(confirm)
 		b.has("Nothing was", "Continue although it is changing")
-		if strings.HasPrefix(target, "/purge") {
-			b.fill("compact", "on")
-		}
 		write()
 		b.press("button[value=force]")
 		b.succeeded()

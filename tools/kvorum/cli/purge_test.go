@@ -30,10 +30,9 @@ func TestPurgeCompactsOnlyAsFarAsNeeded(t *testing.T) {
 			t.Parallel()
 			e := newEditor(t)
 			e.do("retain /app/ --versions 5", "put /app/token s3cret", removal, "put /db old", "put /db new", "put /app/later 1")
-			e.expect("retain /app/ --purge", cli.ExitError, "nothing was purged", "to revision 3")
 			must.Equal(t, e.expect("get /app/token --at 2", 0), "s3cret\n")
 
-			e.follow(cli.ExitError, "retain", "/app/", "--purge")
+			e.do("retain /app/ --purge --compact")
 			e.expect("get /app/token --at 2", cli.ExitError, "compacted")
 			must.Equal(t, strings.Contains(e.expect("log -o json", 0), "s3cret"), false)
 			must.Equal(t, e.expect("get /db --revision 4", 0), "old\n")
@@ -74,7 +73,7 @@ func TestPurgeOfAValueThatTheCompactedRevisionDeleted(t *testing.T) {
 	e.do("put /other 1")
 	must.In(t).Get(c.Compact(t.Context(), 2, true))
 	must.Equal(t, strings.Contains(e.expect("watch --from 2 --limit 1 /a", 0), "s3cret"), true)
-	e.follow(cli.ExitError, "retain", "/a", "--purge")
+	e.do("retain /a --purge --compact")
 	e.awaitCompactionAtFanout(3)
 	e.expect("watch --from 2 --limit 1 /a", cli.ExitError, "compacted")
 }

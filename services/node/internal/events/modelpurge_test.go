@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/core/capability"
 	"github.com/kvorum/kvorum/internal/core/command"
 	"github.com/kvorum/kvorum/internal/core/mvcc"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -29,7 +28,7 @@ func (m *model) wait() {
 func (m *model) recordPurge(c *command.Command, res mvcc.Result) {
 	var keys keyspace.Range
 	switch {
-	case res.Err != nil, !capability.PurgeMarks.In(m.state().Roster): // a restored cluster has the released version
+	case res.Err != nil:
 		return
 	case c.GetPurge() != nil:
 		keys = keyspace.Of(c.GetPurge().GetKey(), c.GetPurge().GetRangeEnd())
