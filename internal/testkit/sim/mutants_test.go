@@ -45,7 +45,7 @@ var catches = []catch{
 	{mutant.TermOfOthers, otherMembers, `is down|out of range`, 20},
 	{mutant.TruncateBeyondCheckpoint, truncations, `past the checkpoint`, 5},
 	{mutant.CheckpointBeforeSync, consensus, `has recorded a checkpoint`, 5},
-	{mutant.DiscardBeforeCheckpoint, hangs, `meta record is missing|another state|not deterministic`, 30},
+	{mutant.DiscardBeforeCheckpoint, hangs, `opening the state at index|another state|not deterministic`, 30},
 
 	{mutant.ApplyTwice, consensus, `another state|not deterministic|dedup (slot|record)`, 5},
 	{mutant.DedupForgotten, consensus, `another state|not deterministic`, 5},
