@@ -47,18 +47,36 @@ var waysIn = map[string]func(t *testing.T, user string, stops, stays *ClientBus)
 		return connect.NATS(t, "ws://"+stops.cfg.Doors.Websocket+",ws://"+stays.cfg.Doors.Websocket, as(user), nats.DontRandomize())
 	},
 	"leaf": func(t *testing.T, user string, stops, stays *ClientBus) *nats.Conn {
-		urls := []*url.URL{{Host: stops.cfg.Doors.Leaf}, {Host: stays.cfg.Doors.Leaf}}
-		for _, u := range urls {
-			if user != "" {
-				u.User = url.UserPassword(user, "secret of "+user)
-			}
-		}
-		hub := natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{
-			Remotes: []*server.RemoteLeafOpts{{URLs: urls, NoRandomize: true}}, ReconnectInterval: 10 * time.Millisecond,
-		}})
+		hub := natstest.Start(t, &server.Options{LeafNode: linkTo("", user, stops, stays)})
 		waittest.Until(t, "the link", func() bool { return hub.GlobalAccount().SubscriptionInterest(api.SubjectPut + "a") })
 		return connect.NATS(t, hub.ClientURL())
 	},
+	// This is the set-up that kvorum nats-config prints.
+	"imported leaf": func(t *testing.T, user string, stops, stays *ClientBus) *nats.Conn {
+		link, app := server.NewAccount("KVORUM"), server.NewAccount("APP")
+		must.OK(t, link.AddServiceExport("kv.>", nil))
+		must.OK(t, app.AddServiceImport(link, "kv.>", "kv.>"))
+		hub := natstest.Start(t, &server.Options{
+			Accounts: []*server.Account{link, app}, Users: []*server.User{{Username: "app", Password: "p", Account: app}},
+			LeafNode: linkTo(link.Name, user, stops, stays),
+		})
+		link = must.In(t).Get(hub.LookupAccount(link.Name)) // the server has made a copy
+		waittest.Until(t, "the link", func() bool { return link.SubscriptionInterest(api.SubjectPut + "a") })
+		return connect.NATS(t, hub.ClientURL(), nats.UserInfo("app", "p"))
+	},
+}
+
+// linkTo returns the settings with which an account of a hub links to the first of some servers that runs.
+func linkTo(account, user string, servers ...*ClientBus) server.LeafNodeOpts {
+	remote := &server.RemoteLeafOpts{LocalAccount: account, NoRandomize: true}
+	for _, s := range servers {
+		u := &url.URL{Host: s.cfg.Doors.Leaf}
+		if user != "" {
+			u.User = url.UserPassword(user, "secret of "+user)
+		}
+		remote.URLs = append(remote.URLs, u)
+	}
+	return server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{remote}, ReconnectInterval: 10 * time.Millisecond}
 }
 
 func TestAReplyFollowsItsClient(t *testing.T) {
@@ -73,6 +91,7 @@ func TestAReplyFollowsItsClient(t *testing.T) {
 				}()
 				put := first(t, puts)
 				stops.SendClientsAway()
+				waittest.Until(t, "the connection to end", func() bool { return len(stops.Connections()) == 0 })
 				must.OK(t, put.RespondMsg(&nats.Msg{Header: nats.Header{"Kv-Revision": {"2"}}, Data: []byte("done")}))
 				must.OK(t, put.Sub.Drain())
 				waittest.Until(t, "the reply to be sent", func() bool { return !put.Sub.IsValid() })

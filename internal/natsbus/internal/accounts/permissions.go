@@ -76,9 +76,13 @@ func Internal(srv *server.Server, name string) (*server.User, error) {
 			return nil, api.Errorf(api.KindInternal, "%q is not an internal user", name)
 		}
 		// It publishes replies, which must never become requests.
-		permissions = &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{SubjectReply + ">"}}}
+		permissions = &server.Permissions{Publish: &server.SubjectPermission{}}
 		for _, token := range ReservedTokens {
 			permissions.Publish.Deny = append(permissions.Publish.Deny, token+".>")
+		}
+		// In KV, that prefix leads into the accounts of all principals. In any other account, it leads to a leaf link's hub.
+		if account == KV {
+			permissions.Publish.Deny = append(permissions.Publish.Deny, SubjectReply+">")
 		}
 	}
 	acc, err := srv.LookupAccount(account)

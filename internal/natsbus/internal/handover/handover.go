@@ -123,13 +123,17 @@ func (h *Handover) subscribe(ids []uint64) (clients []*client) {
 // not be published again, because they may have other subscribers.
 var inboxLike = regexp.MustCompile(`^(_INBOX\.[^.*>]+|[^*>]+\.[0-9A-Za-z]{22})\.\*$`)
 
+// importedReplies matches the subscription on which a hub's server receives the replies to requests that other accounts have sent
+// through a service import.
+var importedReplies = regexp.MustCompile(`^_R_\.[0-9A-Za-z]+\.>$`)
+
 func inboxesOf(conn server.ClientAuthentication) (inboxes []string) {
-	limit := clientInboxesMax
-	if conn.Kind() == server.LEAF {
+	limit, leaf := clientInboxesMax, conn.Kind() == server.LEAF
+	if leaf {
 		limit = leafInboxesMax
 	}
 	for subject := range natsx.Subjects(conn) {
-		if inboxLike.Match(subject) && accounts.CheckReply(string(subject)) == nil {
+		if (leaf && importedReplies.Match(subject)) || (inboxLike.Match(subject) && accounts.CheckReply(string(subject)) == nil) {
 			if inboxes = append(inboxes, string(subject)); len(inboxes) == limit {
 				break
 			}
