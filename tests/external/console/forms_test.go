@@ -101,6 +101,7 @@ func largeUndo(t *testing.T, b *tab, s store) {
 func busyTargets(t *testing.T, b *tab, s store) {
 	lease, leaseName := s.lease()
 	s.bucket("busy-bucket", &kvpb.BucketSettings{})
+	must.OK(t, s.Retain(t.Context(), "/busy-secret", 5, 0))
 	attached := 0
 	for target, write := range map[string]func(){
 		"/delete?key=/busy":            func() { s.put("/busy", "v") },
@@ -120,11 +121,13 @@ func busyTargets(t *testing.T, b *tab, s store) {
 		write()
 		b.press("button[value=force]")
 		b.succeeded()
+		if strings.HasPrefix(target, "/purge") {
+			b.has("Purged 2 retained versions")
+		}
 	}
 	for _, key := range []string{"/busy", "/busy-folder/k", "/busy-bucket/k", "/attached/3"} {
 		waittest.Until(t, key+" to be deleted", func() bool { return errors.Is(must.Err(s.Get(t.Context(), key)), client.ErrNotFound) })
 	}
-	must.Equal(t, len(must.In(t).Get(s.Versions(t.Context(), client.Key("/busy-secret"), client.VersionsQuery{})).Events), 1)
 }
 
 // draft leaves an editor, its review and another form, and goes back to each. The browser has no back/forward cache.
