@@ -80,7 +80,7 @@ func Internal(srv *server.Server, name string) (*server.User, error) {
 		for _, token := range ReservedTokens {
 			permissions.Publish.Deny = append(permissions.Publish.Deny, token+".>")
 		}
-		// In KV, that prefix leads into the accounts of all principals. In any other account, it leads to a leaf link's hub.
+		// In KV, subjects below _R_ carry the replies to all principals. In any other account, they carry those to a leaf link's hub.
 		if account == KV {
 			permissions.Publish.Deny = append(permissions.Publish.Deny, SubjectReply+">")
 		}
